@@ -101,7 +101,7 @@ def find_manifest(reader: JournalReader) -> Manifest:
         extent.last_ns,
         extent.observations,
         extent.events,
-        _missing_spans(reader, runs),
+        missing_spans(reader, runs),
         len(reader.notes()),
         runs[-1].program if runs else "",
         runs[0].started_ns if runs else 0,
@@ -141,7 +141,8 @@ class GapCoverage:
         return begun > 0 and until_ns <= self._latest_ends_ns[begun - 1]
 
 
-def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
+def missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
+    """Return the periods of which nothing, or not everything, is in the file, oldest first."""
     gaps = reader.gaps()
     spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
     coverage = GapCoverage(gaps)

@@ -17,7 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.journal.chunk import ChunkHeader
-from helios_desktop.core.journal.database import check_types
+from helios_desktop.core.journal.database import check_cancelled, check_types
 from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.schema import HAS_OTHER_CHARACTERS
@@ -44,7 +44,10 @@ _MAY_HAVE_WORDS: Final = (
     "SELECT rowid FROM event_text(?) "  # noqa: S608 - ours
     f"UNION ALL SELECT id FROM event INDEXED BY event_other_characters WHERE {HAS_OTHER_CHARACTERS}"
 )
-"""An observation reports only a few events, so this many rows usually contain one of an earlier observation."""
+_OF_TYPES: Final = "SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?))"
+
+EventHead = tuple[int, int, str, int, str, str]
+"""The time, number and type of an event, whether it was inferred, its node and its observer."""
 
 
 @dataclass(frozen=True)
@@ -266,13 +269,37 @@ class Search:
         )
 
 
+def event_heads(
+    reader: JournalReader,
+    first: int,
+    end: int,
+    text: str = "",
+    exempt_types: Callable[[Sequence[str]], Sequence[str]] = lambda _phrase: (),
+) -> Iterator[EventHead]:
+    """Yield the notable events in [first, end) that may have the words of `text`, without reading their texts.
+
+    exempt_types: given the tokens of a word, returns the types that need not have it in their stored texts
+    """
+    where, values = "id >= ? AND id < ?", list[object]((first, end))
+    for phrase in phrases(text):
+        where += f" AND id IN ({_MAY_HAVE_WORDS} UNION ALL {_OF_TYPES})"
+        values += _phrase_query(phrase), json.dumps(exempt_types(phrase))
+    select = f"SELECT at_ns, id, type, is_derived, node, observer FROM event WHERE {where}"  # noqa: S608 - ours
+    cursor = reader.connection.execute(select, values)
+    while rows := cursor.fetchmany(BATCH):
+        check_cancelled()
+        yield from check_types(list[EventHead], rows)
+
+
+def _phrase_query(phrase: tuple[str, ...]) -> str:
+    """Return the FTS5 query for one word and its synonyms. Tokens never contain quotes."""
+    quoted = (f'"{" ".join(words)}"{"*" if matches_as_prefix(words[-1]) else ""}' for words in with_synonyms(phrase))
+    return f"({' OR '.join(quoted)})"
+
+
 def _full_text_query(text: str) -> str:
-    """Return the FTS5 query for the words of a filter, "" if it has none. Tokens never contain quotes."""
-
-    def quoted(phrase: Sequence[str]) -> str:
-        return f'"{" ".join(phrase)}"{"*" if matches_as_prefix(phrase[-1]) else ""}'
-
-    return " AND ".join(f"({' OR '.join(map(quoted, with_synonyms(phrase)))})" for phrase in phrases(text))
+    """Return the FTS5 query for the words of a filter, "" if it has none."""
+    return " AND ".join(map(_phrase_query, phrases(text)))
 
 
 def _batches(items: Iterable[T], text_of: Callable[[T], str]) -> Iterator[list[T]]:

@@ -35,6 +35,21 @@ _SAID_BY: Final = {
 _SAID_BY_ROLE: Final = {"leader": ("leader_change",), "follower": ("node_restarted", "node_crashed")}
 _SAME_TIME_NS: Final = 12 * NS
 """Two status periods, and a little more."""
+_ADDED_WORDS: Final = {
+    "snapshot": "took a at in",
+    "state_change": "became",
+    "peer_change": "was to from the cluster at",
+    "error": "reported an",
+    "node_unreachable": "became stopped responding",
+    "node_reachable": "was",
+    "status_resumed": "reported",
+}
+"""The words that a sentence adds to the summary, which is what a journal's full-text index has.
+
+Only for the types that the timeline looks up in that index.
+"""
+_GROUP_DIGITS: Final = 3
+"""The sentence of a snapshot has its index in groups of digits."""
 
 
 class ChangeLine(NamedTuple):
@@ -84,10 +99,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             took = "" if body.duration_ms is None else f" in {latency_text(body.duration_ms)}"
             return f"{subject} took a snapshot", f"at index {count_text(index)}{size}{took}"
         case StateChange() if body.new_state:
-            role = body.new_state.lower()
-            # "Became leader" is the sentence of the `leader_change` that follows from this.
-            verb = "reported its new role as" if role == "leader" else "became"
-            return _in_term(f"{subject} {verb} {role}", body.term)
+            return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
         case PeerChange(event_type="added" | "removed"):
@@ -183,7 +195,18 @@ def _is_said(event: Event, times_ns: Mapping[tuple[str, str], Sequence[int]]) ->
     return any(abs(at_ns - event.at_ns) <= _SAME_TIME_NS for at_ns in others_ns)
 
 
-def change_sentence(event: Event, subject: str) -> tuple[str, str]:
+def types_worded_with(phrase: Sequence[str]) -> list[str]:
+    """Return the types whose sentence can have one of these tokens although their summary has not."""
+    return [
+        event_type
+        for event_type, words in _ADDED_WORDS.items()
+        if any(word.startswith(token) for word in words.split() for token in phrase)
+        or (event_type == "snapshot" and any(token.isdigit() and len(token) <= _GROUP_DIGITS for token in phrase))
+    ]
+
+
+def change_sentence(event: Event, subject: str | None = None) -> tuple[str, str]:
     """Return `change_text` for a row of its own."""
+    subject = subject_of(event, {}) if subject is None else subject
     what, more = change_text(event, subject)
     return (what, more) if more else (as_sentence(what, subject), "")

@@ -65,6 +65,10 @@ class KeptEvents:
     def __len__(self) -> int:
         return len(self._events)
 
+    def numbers(self) -> list[int]:
+        """Return the numbers of the kept events, in no order."""
+        return list(self._events)
+
     def get(self, number: int) -> Event | None:
         """Return an event; None if it is not kept."""
         found = self._events.get(number)

@@ -4,10 +4,11 @@ The state is that of the nearest checkpoint before that time, with the observati
 In a run of another version, the events and incidents stay those that were recorded.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -25,7 +26,7 @@ from helios_desktop.core.cluster.history.event_log import (
 from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series, with_leading_gap
 from helios_desktop.core.cluster.projection import ClusterProjection, StoredEvents, blank_projection, fold_as_recorded
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
+from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.observation import Observation
 
@@ -111,6 +112,16 @@ def state_at(
     for _number, observation, stored in replay_steps(reader, run, position, seq):
         state, _events = with_repair(partial(fold_as_recorded, observation=observation, stored=stored), state)
     return state
+
+
+def run_ends(reader: JournalReader, runs: Iterable[RunRow]) -> Iterator[ClusterState]:
+    """Yield the last state of each of these runs that has observations."""
+    ends = {run.id: later.first_seq for run, later in pairwise(reader.runs())}
+    for run in runs:
+        # A run that was killed has no end of its own, but each one has a last observation.
+        chunk = reader.last_chunk("first_seq >= ? AND first_seq < ?", run.first_seq, ends.get(run.id, LAST))
+        if chunk is not None:
+            yield state_at(reader, run, chunk.last_seq)
 
 
 def state_before(reader: JournalReader) -> ClusterState:

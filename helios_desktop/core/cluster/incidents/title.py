@@ -26,7 +26,7 @@ def title_of(faults: Sequence[Fault]) -> Title:
     earlier = parts_of([fault for fault in over if _trouble(fault) not in again])
     parts = parts_of(faults)
     return Title(
-        _joined([*earlier, *_by_cause(lasting)], is_present=True),
+        _joined([*earlier, *parts_by_cause(lasting)], is_present=True),
         _joined(parts),
         _joined(parts, is_timed=True),
         has_duration=len(parts) > 1 or RULES[faults[0].cause].has_duration,
@@ -59,7 +59,8 @@ def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
     return [list(chain(*alike)) for _key, alike in groupby(unbroken, lambda some: set(map(_trouble, some)))]
 
 
-def _by_cause(faults: Sequence[Fault]) -> list[Part]:
+def parts_by_cause(faults: Sequence[Fault]) -> list[Part]:
+    """Group faults by their cause, whatever their times."""
     causes = dict.fromkeys(fault.cause for fault in faults)
     return [[fault for fault in faults if fault.cause == cause] for cause in causes]
 

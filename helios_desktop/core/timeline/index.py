@@ -1,0 +1,248 @@
+"""Where the events of the timeline are: in memory, in the journal's table of events, or in its chunks.
+
+Only the number, the time and the kind of each are kept. An event is read when its row is needed.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import lru_cache
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.chunk import ChunkHeader
+from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, is_periodic, periodic_events
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.journal.search import event_heads
+from helios_desktop.core.model.change_text import types_worded_with
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_budget import KeptEvents
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.timeline.context import CONTEXT_TYPES
+from helios_desktop.core.timeline.row import Row, RowKind, event_row, kind_of
+
+_KINDS: Final = list(RowKind)
+_CODES: Final = {kind: code for code, kind in enumerate(_KINDS)}
+_NO, _YES, _UNKNOWN = 0, 1, 2
+_ENTRY: Final = np.dtype([("at_ns", "i8"), ("number", "i8"), ("kind", "u1"), ("is_in_chunk", "?"), ("match", "u1")])
+_MAX_CACHED_ROWS: Final = 2_000
+
+Entries = npt.NDArray[np.void]
+
+
+def without_range(chosen: EventFilter) -> EventFilter:
+    """Return the filter for all times."""
+    return replace(chosen, since_ns=None, until_ns=None)
+
+
+def _range_ns(chosen: EventFilter) -> tuple[int, int]:
+    since_ns, until_ns = chosen.since_ns, chosen.until_ns
+    return -LAST if since_ns is None else max(-LAST, min(since_ns, LAST)), (
+        LAST if until_ns is None else max(-LAST, min(until_ns, LAST))
+    )
+
+
+class EventIndex:
+    """All events except the periodic messages in chunks, and those of `CONTEXT_TYPES`, in the order of time.
+
+    It remembers which of them match the last filter, so that asking again for another range costs little.
+    """
+
+    def __init__(self, reader: JournalReader | None) -> None:
+        self.kept = KeptEvents()
+        self._reader = reader
+        self._entries: Entries = np.empty(0, _ENTRY)
+        self._filter = EventFilter()
+        self._matcher = TextMatcher(self._filter)
+        self._rows: dict[int, Row] = {}
+
+    def add(self, events: Sequence[tuple[int, Event]]) -> None:
+        """Add events from memory, or replace those with the same numbers."""
+        for number, event in events:
+            self.kept.put(number, event)
+            self._rows.pop(number, None)
+        self._insert(
+            (event.at_ns, number, event.type, event.is_derived, is_periodic(event)) for number, event in events
+        )
+
+    def add_stored(self, reader: JournalReader, first: int, end: int) -> None:
+        """Add the events in [first, end) from the journal's table. One that is in memory may be more complete."""
+        heads = event_heads(reader, first, end)
+        self._insert((*head[:4], False) for head in heads if self.kept.get(head[1]) is None)
+
+    def _insert(self, heads: Iterable[tuple[int, int, str, int, bool]]) -> None:
+        match = _YES if self._filter == EventFilter() else _UNKNOWN
+        listed = (
+            (at_ns, number, _CODES[kind_of(event_type, is_derived=bool(is_derived))], is_in_chunk, match)
+            for at_ns, number, event_type, is_derived, is_in_chunk in heads
+            if event_type not in CONTEXT_TYPES
+        )
+        added, known = np.fromiter(listed, _ENTRY), self._entries
+        if not len(added):
+            return
+        if added["number"].min() <= known["number"].max(initial=-1):
+            known = known[~np.isin(known["number"], added["number"])]
+        # Only the end has to be sorted, unless the clock was set back.
+        place = np.count_nonzero(known["at_ns"] < added["at_ns"].min())
+        end = np.concatenate((known[place:], added))
+        self._entries = np.concatenate((known[:place], end[np.lexsort((end["number"], end["at_ns"]))]))
+
+    def keep(self, is_kept: Callable[[int], bool], below: int, *, only_in_chunks: bool = False) -> None:
+        """Forget the events below a number that are not kept."""
+        is_old = (self._entries["number"] < below) & (self._entries["is_in_chunk"] if only_in_chunks else True)
+        places = np.flatnonzero(is_old)
+        gone = [not is_kept(number) for number in self._entries["number"][places].tolist()]
+        if any(gone):
+            self._entries = np.delete(self._entries, places[gone])
+
+    def read(self, numbers: Sequence[int]) -> Iterator[tuple[int, Event]]:
+        """Yield the events that still exist, in this order, one at a time: a message can be very large."""
+        for number in numbers:
+            check_cancelled()
+            event = self.kept.get(number)
+            if event is None and self._reader is not None:
+                stored = list(self._reader.notable_events("id = ?", number))
+                event = stored[0].event() if stored else None
+            if event is not None:
+                yield number, event
+
+    def rows(self, kinds: Iterable[RowKind], chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
+        """Yield the matching rows."""
+        for place in map(int, self._places(kinds, chosen)[:: -1 if is_backwards else 1]):
+            number = int(self._entries["number"][place])
+            if self._entries["match"][place] == _UNKNOWN or number not in self._rows:
+                self._check(place)
+            if self._entries["match"][place] == _YES:
+                yield self._rows[number]
+
+    def counts(self, kinds: Iterable[RowKind], chosen: EventFilter) -> Counter[RowKind]:
+        """Return how many rows of these kinds match."""
+        places = self._places(kinds, chosen)
+        for place in places[self._entries["match"][places] == _UNKNOWN].tolist():
+            self._check(place)
+        codes = self._entries["kind"][places][self._entries["match"][places] == _YES]
+        return Counter(dict(zip(_KINDS, np.bincount(codes).tolist(), strict=False)))
+
+    def _check(self, place: int) -> None:
+        """Read an event, and note its row and whether it matches."""
+        is_match = False
+        for number, event in self.read([int(self._entries["number"][place])]):
+            if len(self._rows) >= _MAX_CACHED_ROWS:
+                self._rows.clear()
+            row = self._rows[number] = event_row(number, event)
+            is_match = row.matches(self._filter, self._matcher, event)
+        self._entries["match"][place] = _YES if is_match else _NO
+
+    def _places(self, kinds: Iterable[RowKind], chosen: EventFilter) -> npt.NDArray[np.intp]:
+        """Return where the entries of these kinds and this range are that match, or may match."""
+        if (timeless := without_range(chosen)) != self._filter:
+            self._prepare(timeless)
+        entries, (since_ns, until_ns) = self._entries, _range_ns(chosen)
+        is_chosen = np.zeros(len(_KINDS), np.bool_)
+        is_chosen[[_CODES[kind] for kind in kinds]] = True
+        is_within = (entries["at_ns"] >= since_ns) & (entries["at_ns"] < until_ns)
+        return np.flatnonzero(is_within & is_chosen[entries["kind"]] & (entries["match"] != _NO))
+
+    def _prepare(self, chosen: EventFilter) -> None:
+        """Rule out what the journal's indexes can, without reading any event."""
+        matcher, numbers = TextMatcher(chosen), self._entries["number"]
+        match = np.full(len(numbers), _YES if chosen == EventFilter() else _UNKNOWN)
+        if self._reader is not None and chosen != EventFilter():
+            found = [
+                number
+                for _at_ns, number, event_type, _is_derived, node, observer in event_heads(
+                    self._reader, 0, LAST, chosen.text, types_worded_with
+                )
+                if chosen.matches_type(event_type) and chosen.matches_names(node, observer)
+            ]
+            is_stored = ~np.isin(numbers, self.kept.numbers())
+            match[is_stored] = np.where(np.isin(numbers[is_stored], found), _YES if matcher.is_empty else _UNKNOWN, _NO)
+        self._entries["match"], self._filter, self._matcher = match, chosen, matcher
+
+
+class PeriodicMessages:
+    """The periodic messages below the number `end`, which are only in the chunks of a journal."""
+
+    def __init__(self, reader: JournalReader) -> None:
+        self.end = 0
+        self._reader = reader
+        self._chunks: list[ChunkHeader] | None = None
+        self._filter = EventFilter()
+        self._counts: dict[ChunkHeader, int] = {}  # of whole chunks, for that filter
+        self._heads = lru_cache(maxsize=4)(self._read_heads)  # the chunks at the ends of a range that moves
+
+    def forget_chunks(self) -> None:
+        """Read again which chunks there are, because retention has deleted some."""
+        self._chunks = None
+
+    def rows(self, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
+        """Yield the matching rows with their events."""
+        chunks = self._within(chosen)
+        for chunk in reversed(chunks) if is_backwards else chunks:
+            for row, event in self._matches(chunk, without_range(chosen), is_backwards=is_backwards):
+                if chosen.matches_time(row.at_ns) and (row.event or 0) < self.end:
+                    yield row, event
+
+    def count(self, chosen: EventFilter) -> int:
+        """Return how many match. If it is cancelled, the next call continues."""
+        if (timeless := without_range(chosen)) != self._filter:
+            self._filter, self._counts = timeless, {}
+        total, (since_ns, until_ns) = 0, _range_ns(chosen)
+        for chunk in self._within(chosen):
+            if since_ns <= chunk.first_ns and chunk.last_ns < until_ns and chunk.end_event <= self.end:
+                if chunk not in self._counts:
+                    self._counts[chunk] = self._count_whole(chunk)
+                total += self._counts[chunk]
+            else:
+                heads = self._heads(chunk, timeless)
+                total += sum(since_ns <= at_ns < until_ns and number < self.end for at_ns, number in heads)
+        return total
+
+    def _count_whole(self, chunk: ChunkHeader) -> int:
+        with self._reader.snapshot():
+            if self._filter == EventFilter() and self._current(chunk) == chunk:
+                return sum(sum(by_type.values()) for by_type in self._reader.periodic_counts(chunk).values())
+        return len(self._read_heads(chunk, self._filter))
+
+    def _read_heads(self, chunk: ChunkHeader, chosen: EventFilter) -> list[tuple[int, int]]:
+        """Return the times and numbers of the matches."""
+        if TextMatcher(chosen).is_empty:
+            return [(stored.at_ns, stored.id) for stored in self._candidates(chunk, chosen)]
+        return [row.position[:2] for row, _event in self._matches(chunk, chosen, is_backwards=False)]
+
+    def _matches(self, chunk: ChunkHeader, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
+        matcher = TextMatcher(chosen)
+        for stored in self._candidates(chunk, chosen)[:: -1 if is_backwards else 1]:
+            if (event := stored.event()) and (row := event_row(stored.id, event)).matches(chosen, matcher, event):
+                yield row, event
+
+    def _candidates(self, chunk: ChunkHeader, chosen: EventFilter) -> list[StoredEvent]:
+        with self._reader.snapshot():
+            now = self._current(chunk)
+            found = () if now is None else periodic_events(self._reader.lines(now), now)
+        return [
+            stored
+            for stored in found
+            if stored.id < chunk.end_event
+            and chosen.matches_type(stored.type)
+            and chosen.matches_names(stored.node, stored.observer)
+        ]
+
+    def _current(self, chunk: ChunkHeader) -> ChunkHeader | None:
+        """Return the header as it is now: the last chunk of a journal grows, and any can be deleted."""
+        return self._reader.first_chunk("first_seq = ?", chunk.first_seq)
+
+    def _within(self, chosen: EventFilter) -> list[ChunkHeader]:
+        if not any(map(chosen.matches_type, PERIODIC_TYPES)):
+            return []
+        if not self._chunks or self._chunks[-1].end_event < self.end:
+            self._chunks = self._reader.chunks()
+        since_ns, until_ns = _range_ns(chosen)
+        return [
+            chunk
+            for chunk in self._chunks
+            if chunk.last_ns >= since_ns and chunk.first_ns < until_ns and chunk.first_event < self.end
+        ]

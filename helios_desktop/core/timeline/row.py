@@ -1,0 +1,169 @@
+"""A row of the timeline, its kinds, and the query that selects rows."""
+
+from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.change_text import change_sentence
+from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES, Severity
+from helios_desktop.core.model.incident import Fault, Incident, Outage
+
+
+class RowKind(StrEnum):
+    """What a row is about. The values are the names on the command line and in exports."""
+
+    OUTAGES = "outages"
+    FAULTS = "faults"
+    ELECTIONS = "elections"
+    MEMBERSHIP = "membership"
+    ERRORS = "errors"
+    SNAPSHOTS = "snapshots"
+    PERIODIC = "periodic"
+    NOTES = "notes"
+    OTHER = "other"  # periods without data, the start, subscriptions, planned work, unknown messages
+    STEPS = "steps"  # of connecting, of an election or of an incident: another row says what came of them
+
+
+ALL_KINDS: Final = frozenset(RowKind)
+DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
+CHIP_KINDS: Final = tuple(kind for kind in RowKind if kind not in {RowKind.NOTES, RowKind.OTHER, RowKind.STEPS})
+
+_KINDS: Final = {
+    "state_change": RowKind.ELECTIONS,
+    "leader_change": RowKind.ELECTIONS,
+    "peer_change": RowKind.MEMBERSHIP,
+    "error": RowKind.ERRORS,
+    "malformed": RowKind.ERRORS,
+    "connection_rejected": RowKind.ERRORS,
+    "snapshot": RowKind.SNAPSHOTS,
+    **dict.fromkeys(PERIODIC_TYPES, RowKind.PERIODIC),
+}
+_INFERRED_STEPS: Final = INCIDENT_TYPES.union(
+    {"state_change", "term_change", "leader_lost", "node_unreachable", "node_reachable", "status_resumed"}
+)
+
+Position = tuple[int, int, str]
+"""Orders rows: by time, then as they were reported."""
+
+
+class Row(Struct, frozen=True, kw_only=True):
+    """One row. All texts are single lines without control characters, with the full names of the nodes.
+
+    key:         identifies it, also while its text, its time or its kind changes
+    at_ns:       when it happened or began, by our clock
+    type:        that of its event; otherwise `fault`, `outage`, `pause`, `no_data`, `start` or `note`
+    nodes:       whom it is about; empty for the cluster
+    subject:     the beginning of its sentence; rest: the end, which is less important, or ""
+    duration:    `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if it has none
+    duration_ns: how long it lasted at least; None for a moment
+    is_by_then:  it was not observed when it happened, and is only known to have happened by `at_ns`
+    event:       the number of the event that it stands for; observer: the server that reported that
+    incident:    that of its `fault` or its `outage`
+    """
+
+    key: str
+    at_ns: int
+    kind: RowKind
+    type: str
+    severity: Severity = Severity.NOTICE
+    nodes: tuple[str, ...] = ()
+    subject: str
+    rest: str = ""
+    duration: str = ""
+    duration_ns: int | None = None
+    is_lasting: bool = False
+    is_by_then: bool = False
+    event: int | None = None
+    observer: str = ""
+    incident: Incident | None = None
+    fault: Fault | None = None
+    outage: Outage | None = None
+    note: Note | None = None
+
+    @property
+    def text(self) -> str:
+        """The whole sentence."""
+        return f"{self.subject} {self.rest}".rstrip()
+
+    @property
+    def until_ns(self) -> int:
+        """Until when it lasted at least; `at_ns` for a moment."""
+        return self.at_ns + (self.duration_ns or 0)
+
+    @property
+    def position(self) -> Position:
+        """Its place in the timeline."""
+        return self.at_ns, -1 if self.event is None else self.event, self.key
+
+    def overlaps(self, chosen: EventFilter) -> bool:
+        """Return whether a part of it is in the time range of the filter."""
+        return (chosen.until_ns is None or self.at_ns < chosen.until_ns) and (
+            chosen.since_ns is None or self.is_lasting or self.until_ns >= chosen.since_ns
+        )
+
+    def matches(self, chosen: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
+        """Return whether the filter selects it, whatever its time. Raises `PatternError`.
+
+        Words are also searched in the message of its `event`. A row without nodes and event concerns every node.
+        """
+        is_named = any(
+            chosen.matches_names(node, self.observer) if self.event is not None else _has_node(chosen, node)
+            for node in self.nodes or ("",)
+        )
+        if not (
+            is_named
+            and (chosen.types is None or self.type in chosen.types)
+            and self.type not in chosen.hidden_types
+            and (chosen.severities is None or self.severity in chosen.severities)
+        ):
+            return False
+        if matcher.is_empty:
+            return True
+        details = summary(event) if event is not None else "" if self.fault is None else self.fault.cause
+        columns = SEPARATOR.join((self.text, details, self.type, *self.nodes, self.observer))
+        return matcher.matches(columns, "" if event is None else event.observation.text)
+
+
+def _has_node(chosen: EventFilter, node: str) -> bool:
+    return not node or ((chosen.nodes is None or node in chosen.nodes) and node not in chosen.hidden_nodes)
+
+
+class Query(Struct, frozen=True):
+    """Selects the rows of some kinds that match a filter. A row with a duration is in every range that it overlaps."""
+
+    kinds: frozenset[RowKind] = frozenset()
+    filter: EventFilter = EventFilter()
+
+    @property
+    def listed_kinds(self) -> frozenset[RowKind]:
+        """The chosen kinds. Without any, these are `DEFAULT_KINDS`, or all if the filter asks for certain types."""
+        return self.kinds or (DEFAULT_KINDS if self.filter.types is None else ALL_KINDS)
+
+
+def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
+    """Return the kind of an event, unless another row already says it (`context.py`)."""
+    if event_type == "connection" or (is_derived and event_type in _INFERRED_STEPS):
+        return RowKind.STEPS
+    return _KINDS.get(event_type, RowKind.OTHER)
+
+
+def event_row(number: int, event: Event) -> Row:
+    """Return the row of an event by itself."""
+    subject, rest = change_sentence(event)
+    return Row(
+        key=f"event {number}",
+        at_ns=event.at_ns,
+        kind=kind_of(event.type, is_derived=event.is_derived),
+        type=event.type,
+        severity=event.severity,
+        nodes=(event.node,) if event.node else (),
+        subject=subject,
+        rest=rest,
+        is_by_then=event.follows_gap,
+        event=number,
+        observer=event.observer,
+    )

@@ -1,0 +1,252 @@
+"""The timeline of a recording or of a live cluster: pages of rows, their counts, and all of them for exports."""
+
+import heapq
+import json
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import dropwhile, islice
+from operator import attrgetter, itemgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.incidents.grouping import open_incident_events
+from helios_desktop.core.cluster.ingest.duplicates import SAME_CHANGE_WITHIN_NS
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.manifest import missing_spans
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import event_heads
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.recordings.state_at import run_ends, state_before
+from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
+from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
+from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
+
+_FOR_CONTEXT: Final = (
+    "id >= ? AND id < ? AND id IN (SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?)) "
+    "UNION ALL SELECT id FROM event WHERE type = 'state_change' AND NOT is_derived AND summary LIKE '%→%leader%')"
+)
+"""The condition for the stored events that `Context` needs."""
+
+
+@dataclass(frozen=True)
+class LiveUpdate:
+    """What a live cluster has reported since the last update. It can be passed to another thread.
+
+    events:        new and completed events with their numbers. All from `complete_from` to below `end` are among them
+    start:         the number of the first event since the monitor began
+    is_new_log:    the numbers have nothing to do with those of earlier updates
+    """
+
+    events: Sequence[tuple[int, Event]]
+    start: int
+    complete_from: int
+    end: int
+    is_new_log: bool
+    state: ClusterState
+    now_ns: int
+
+
+class LiveFeed:
+    """Reads what is new in the log of a live cluster, in the thread of that cluster."""
+
+    def __init__(self) -> None:
+        self._log: EventLog | None = None
+        self._end = self._revision = self._last_ns = 0
+
+    def take(self, log: EventLog, state: ClusterState, now_ns: int) -> LiveUpdate:
+        """Return the next update. Each one must be passed to the same `Timeline`, in order."""
+        is_new = log is not self._log
+        first = log.first if is_new else max(self._end, log.first)
+        numbers = list(range(first, log.end))
+        if not is_new and log.revision != self._revision:
+            numbers[:0] = log.select(EventFilter(since_ns=self._last_ns - SAME_CHANGE_WITHIN_NS), 0, first)
+        events = [(number, event) for number in numbers if (event := log.get(number)) is not None]
+        self._log, self._end, self._revision, self._last_ns = log, log.end, log.revision, state.now_ns
+        return LiveUpdate(events, log.start, max(first, log.complete_from), log.end, is_new, state, now_ns)
+
+
+class Timeline:
+    """The rows of a journal or a recording, of a live cluster, or of both. Call `update` first.
+
+    It belongs to the thread of its reader, which it does not close. Calls raise as the reader does, also if their job
+    is cancelled, and can then be repeated. Calls with a filter also raise `PatternError`.
+    """
+
+    def __init__(self, reader: JournalReader | None = None) -> None:
+        self._reader = reader
+        self._clear()
+
+    def _clear(self) -> None:
+        self._index, self._context = EventIndex(self._reader), Context(is_recorded=self._reader is not None)
+        self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
+        self._live: LiveUpdate | None = None
+        self._has_runs = False
+        self._read_until = self._stored_until = 0  # events below the second number are read from the file
+        self._chunk_count = (0, 0)  # a number of an event, and how many chunks began before it
+        self._others: list[Row] = []  # the rows of the context, and notes
+        self._filter = EventFilter()
+        self._matches: dict[str, tuple[str, bool]] = {}  # by key: the text of such a row, and whether it matched
+
+    # --- Following ----------------------------------------------------------------------------------------------------
+
+    def update(self, live: LiveUpdate | None = None, notes: Sequence[Note] | None = None) -> None:
+        """Add what is new. Without `live`, the file has everything. Without `notes`, they are those of the file.
+
+        If this fails, `live` has still been taken, and the next call reads the rest.
+        """
+        if live is not None:
+            self._take(live)
+        live, reader = self._live, self._reader
+        if reader is not None:
+            with reader.snapshot():
+                self._read(reader)
+                notes = reader.notes() if notes is None else notes
+        rows = self._context.rows(None, 0) if live is None else self._context.rows(live.state, live.now_ns)
+        self._others = [*rows, *map(note_row, notes or ())]
+
+    def _take(self, live: LiveUpdate) -> None:
+        if live.is_new_log and self._live is not None:
+            self._clear()
+        if self._live is None or live.complete_from > self._live.end:
+            self._stored_until = live.complete_from
+        if self._read_until >= live.complete_from:
+            self._read_until = live.end
+        if self._context.first_ns is None and live.events:
+            self._context.first_ns = live.events[0][1].at_ns
+        self._live, kept = live, self._index.kept
+        dropped_until = kept.dropped_until
+        self._index.add(live.events)
+        for number, event in live.events:
+            self._context.add(number, event)
+        if self._periodic is not None:
+            self._periodic.end = max(self._stored_until, kept.dropped_until)
+            self._index.keep(lambda _number: False, self._periodic.end, only_in_chunks=True)
+        elif kept.dropped_until > dropped_until:
+            self._index.keep(lambda number: kept.get(number) is not None, kept.dropped_until)
+            self._context.keep(lambda number: kept.get(number) is not None)
+
+    def _read(self, reader: JournalReader) -> None:
+        """Read the events that no update has brought, and forget those that retention has deleted."""
+        end = reader.end_event()
+        if self._live is None and self._periodic is not None:
+            self._periodic.end = self._stored_until = end
+        first, until = self._read_until, min(end, self._stored_until)
+        is_thinned = _count_chunks(reader, self._chunk_count[0]) < self._chunk_count[1]
+        if not self._has_runs or is_thinned or (self._live is None and first < until):
+            self._read_runs(reader)
+        if is_thinned and self._periodic is not None:
+            stored = {head[1] for head in event_heads(reader, 0, end)}.union(self._index.kept.numbers())
+            self._index.keep(stored.__contains__, end)
+            self._context.keep(lambda number: number >= end or number in stored)
+            self._periodic.forget_chunks()
+        if first < until:
+            for found in reader.notable_events(
+                _FOR_CONTEXT, first, until, json.dumps([*CONTEXT_TYPES, *INCIDENT_TYPES])
+            ):
+                if self._index.kept.get(found.id) is None and (event := found.event()) is not None:
+                    self._context.add(found.id, event)
+            self._index.add_stored(reader, first, until)
+            self._read_until = until
+        if self._live is not None and self._read_until >= self._stored_until:
+            self._read_until = self._live.end
+        self._chunk_count = end, _count_chunks(reader, end)
+
+    def _read_runs(self, reader: JournalReader) -> None:
+        runs = reader.runs()
+        over = [run for run in runs if self._live is None or run.first_event < self._live.start]
+        self._context.set_runs(run_ends(reader, over), missing_spans(reader, runs))
+        # These began before the recording: it was trimmed, or retention has deleted their events.
+        for event in open_incident_events(state_before(reader)):
+            self._context.add(-1, event)
+        if (span_ns := reader.span_ns()) is not None:
+            self._context.first_ns = span_ns[0]
+        self._has_runs = True
+
+    # --- Asking -------------------------------------------------------------------------------------------------------
+
+    def newest(self, query: Query, limit: int, before: Position | None = None) -> list[Row]:
+        """Return the newest rows, or those next before a position, newest first."""
+        if before is None:
+            return list(islice(self._rows(query, query.filter, is_backwards=True), limit))
+        until_ns = before[0] + 1 if query.filter.until_ns is None else min(before[0] + 1, query.filter.until_ns)
+        rows = self._rows(query, replace(query.filter, until_ns=until_ns), is_backwards=True)
+        return list(islice(dropwhile(lambda row: row.position >= before, rows), limit))
+
+    def oldest(self, query: Query, limit: int, after: Position | None = None) -> list[Row]:
+        """Return the oldest rows, or those next after a position, oldest first."""
+        if after is None:
+            return list(islice(self._rows(query, query.filter, is_backwards=False), limit))
+        since_ns = after[0] if query.filter.since_ns is None else max(after[0], query.filter.since_ns)
+        rows = self._rows(query, replace(query.filter, since_ns=since_ns), is_backwards=False)
+        return list(islice(dropwhile(lambda row: row.position <= after, rows), limit))
+
+    def around(self, query: Query, at_ns: int, limit: int) -> list[Row]:
+        """Return at most `limit` rows after a time and as many until then, newest first."""
+        position = at_ns + 1, -2, ""
+        return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
+
+    def counts(self, chosen: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
+        """Return how many rows each of these kinds selects with this filter.
+
+        Periodic messages are in no index: with a text or with nodes, counting those of a long range takes long.
+        """
+        counts = self._index.counts(kinds, chosen) + Counter(row.kind for row in self._other_rows(kinds, chosen))
+        if RowKind.PERIODIC in kinds and self._periodic is not None:
+            counts += Counter({RowKind.PERIODIC: self._periodic.count(chosen)})
+        return counts
+
+    def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
+        """Yield all rows, oldest first, each with its event if it has one. Make no other call meanwhile."""
+        listed = heapq.merge(*self._listed(query, query.filter, is_backwards=False), key=attrgetter("position"))
+        pairs = ((row, None if row.event is None else self.event(row.event)) for row in listed)
+        periodic = self._periodic_rows(query, query.filter, is_backwards=False)
+        return heapq.merge(pairs, periodic, key=lambda pair: pair[0].position)
+
+    def event(self, number: int) -> Event | None:
+        """Return an event with its message as it arrived; None if it was dropped or deleted."""
+        return self._index.kept.get(number) or (None if self._reader is None else self._reader.event(number))
+
+    def _rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
+        periodic = map(itemgetter(0), self._periodic_rows(query, chosen, is_backwards=is_backwards))
+        listed = self._listed(query, chosen, is_backwards=is_backwards)
+        return heapq.merge(*listed, periodic, key=attrgetter("position"), reverse=is_backwards)
+
+    def _listed(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> tuple[Iterator[Row], Iterator[Row]]:
+        """Return the rows of the index, and the others. `chosen` may have a shorter range than the query."""
+        others = self._other_rows(query.listed_kinds, query.filter)
+        others.sort(key=attrgetter("position"), reverse=is_backwards)
+        return self._index.rows(query.listed_kinds, chosen, is_backwards=is_backwards), iter(others)
+
+    def _periodic_rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
+        if self._periodic is not None and RowKind.PERIODIC in query.listed_kinds:
+            yield from self._periodic.rows(chosen, is_backwards=is_backwards)
+
+    def _other_rows(self, kinds: Collection[RowKind], chosen: EventFilter) -> list[Row]:
+        rows = [row for row in self._others if row.kind in kinds and row.overlaps(chosen)]
+        if (timeless := without_range(chosen)) == EventFilter():
+            return rows
+        if timeless != self._filter:
+            self._filter, self._matches = timeless, {}
+        matcher = TextMatcher(timeless)
+        for row in rows:
+            if self._matches.get(row.key, (None,))[0] != row.text:
+                event = None if row.event is None or matcher.is_empty else self.event(row.event)
+                self._matches[row.key] = row.text, row.matches(timeless, matcher, event)
+        return [row for row in rows if self._matches[row.key][1]]
+
+
+def _count_chunks(reader: JournalReader, before: int) -> int:
+    return int(reader.select("SELECT count(*) FROM chunk WHERE first_event < ?", before)[0][0])
+
+
+def read_timeline(reader: JournalReader) -> Timeline:
+    """Return the timeline of a file."""
+    timeline = Timeline(reader)
+    timeline.update()
+    return timeline

@@ -1,0 +1,95 @@
+"""The timeline loses no message, counts what it lists, and is the same from memory and from a journal."""
+
+import json
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from tests.core.cluster.guide import GATEWAY, Guide
+from tests.core.timeline.timelines import followed, journal_of, rows_of
+from tests.examples import examples
+from tests.guide_server import EXAMPLES
+
+PERIODIC = ("status", "latency", "uptime", "custom_metrics")
+NOTABLE = ("error", "snapshot", "Leader", "Candidate", "Follower", "added", "removed", "novelty")
+STREAMS = st.lists(st.tuples(st.sampled_from(PERIODIC + NOTABLE), st.sampled_from((0, 0, 0.3, 2, 14))), max_size=25)
+
+
+def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
+    if name in ("Leader", "Candidate", "Follower"):
+        return "state_change", {"old_state": "Follower", "new_state": name, "term": 100 + place}
+    if name in ("added", "removed"):
+        return "peer_change", {"event_type": name, "peer_id": "node4", "peer_address": "node4:7000"}
+    changed = {"snapshot": {"index": 48_000 + place}, "error": {"error": f"failure {place % 3}"}}.get(name, {})
+    return name, EXAMPLES.get(name, {}) | changed
+
+
+def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
+    """Return the observations, and the word that only each message has that is not periodic."""
+    scene, words = Guide(), []
+    for place, (name, pause_s) in enumerate(stream):
+        scene.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")
+        words += [f"mark{place}x"] if name in NOTABLE else []
+        scene.wait(pause_s)
+    scene.tick()
+    return scene.observations, words
+
+
+@contextmanager
+def timelines(observations: Sequence[Observation]) -> Iterator[tuple[Timeline, ...]]:
+    with TemporaryDirectory() as folder, journal_of(observations, Path(folder, "a.journal")) as reader:
+        # A log of five events has lost most of them by the next update.
+        yield followed(observations), read_timeline(reader), followed(observations, reader, every=17, capacity=5)
+
+
+def paged(timeline: Timeline, query: Query) -> list[Row]:
+    rows = timeline.newest(query, 3)
+    while rows and (page := timeline.newest(query, 3, rows[-1].position)):
+        rows += page
+    return rows[::-1]
+
+
+@pytest.mark.slow
+@examples(25)
+@given(STREAMS)
+def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, float]]) -> None:
+    observations, words = played(stream)
+    with timelines(observations) as all_three:
+        for timeline in all_three:
+            sent = [event for _row, event in timeline.with_events(Query()) if event and not event.is_derived]
+            assert [
+                json.loads(event.observation.text)["mark"] for event in sent if "mark" in event.observation.text
+            ] == words
+            for word in words:
+                found = timeline.with_events(Query(filter=EventFilter(text=word)))
+                assert sum(event is not None and not event.is_derived for _row, event in found) == 1
+
+
+@pytest.mark.slow
+@examples(25)
+@given(STREAMS, st.sampled_from(("", "node1", "became", "took 48", "was added", "reported fail")), st.integers(0, 40))
+def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], text: str, since_s: int) -> None:
+    observations, _words = played(stream)
+    chosen = EventFilter(text=text, since_ns=observations[0].received_ns + since_s * NS)
+    with timelines(observations) as all_three:
+        listed = [rows_of(timeline, Query(ALL_KINDS, chosen)) for timeline in all_three]
+        for timeline, rows in zip(all_three, listed, strict=True):
+            assert [row.position for row in rows] == sorted({row.position for row in rows})
+            assert paged(timeline, Query(ALL_KINDS, chosen)) == rows
+            assert timeline.counts(chosen) == Counter(row.kind for row in rows)
+            for kind in RowKind:
+                assert rows_of(timeline, Query(frozenset({kind}), chosen)) == [row for row in rows if row.kind is kind]
+        from_memory, *others = ([row.key for row in rows if row.event is not None] for rows in listed)
+        assert others == [from_memory, from_memory]
