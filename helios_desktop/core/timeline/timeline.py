@@ -22,6 +22,7 @@ from helios_desktop.core.journal.search import event_heads
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
@@ -207,6 +208,11 @@ class Timeline:
         pairs = ((row, None if row.event is None else self.event(row.event)) for row in listed)
         periodic = self._periodic_rows(query, query.filter, is_backwards=False)
         return heapq.merge(pairs, periodic, key=lambda pair: pair[0].position)
+
+    def incidents(self) -> list[Incident]:
+        """Return all incidents, oldest first."""
+        found = {row.incident.key: row.incident for row in self._others if row.incident is not None}
+        return sorted(found.values(), key=attrgetter("since_ns"))
 
     def event(self, number: int) -> Event | None:
         """Return an event with its message as it arrived; None if it was dropped or deleted."""
