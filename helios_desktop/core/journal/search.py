@@ -291,6 +291,13 @@ def event_heads(
         yield from check_types(list[EventHead], rows)
 
 
+def events_with_words(reader: JournalReader, text: str) -> list[int]:
+    """Return the numbers of the notable events whose stored texts have the words of `text`; none if it has no words."""
+    query = _full_text_query(text)
+    rows = reader.select("SELECT rowid FROM event_text(?)", query) if query else []
+    return [number for (number,) in check_types(list[tuple[int]], rows)]
+
+
 def _phrase_query(phrase: tuple[str, ...]) -> str:
     """Return the FTS5 query for one word and its synonyms. Tokens never contain quotes."""
     quoted = (f'"{" ".join(words)}"{"*" if matches_as_prefix(words[-1]) else ""}' for words in with_synonyms(phrase))

@@ -48,8 +48,6 @@ _ADDED_WORDS: Final = {
 
 Only for the types that the timeline looks up in that index.
 """
-_GROUP_DIGITS: Final = 3
-"""The sentence of a snapshot has its index in groups of digits."""
 
 
 class ChangeLine(NamedTuple):
@@ -97,7 +95,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case Snapshot(index=int(index)):
             size = "" if body.size_bytes is None else f": {size_text(body.size_bytes)}"
             took = "" if body.duration_ms is None else f" in {latency_text(body.duration_ms)}"
-            return f"{subject} took a snapshot", f"at index {count_text(index)}{size}{took}"
+            return f"{subject} took a snapshot", f"at index {index}{size}{took}"  # as it is searched for
         case StateChange() if body.new_state:
             return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
         case LeaderLost():
@@ -201,7 +199,6 @@ def types_worded_with(phrase: Sequence[str]) -> list[str]:
         event_type
         for event_type, words in _ADDED_WORDS.items()
         if any(word.startswith(token) for word in words.split() for token in phrase)
-        or (event_type == "snapshot" and any(token.isdigit() and len(token) <= _GROUP_DIGITS for token in phrase))
     ]
 
 

@@ -27,7 +27,7 @@ def rows_of_incident(known: IncidentRow) -> Iterator[Row]:
     for fault, recorded in zip(shown.faults, known.incident.faults, strict=True):
         repeats[fault.cause, fault.node] += 1
         key = f"fault {name} {fault.cause} {fault.node} {repeats[fault.cause, fault.node]}"
-        is_cut_off = recorded.until_ns is None and not known.is_open
+        is_cut_off = recorded.until_ns is None and not known.is_open and _has_end(fault)
         rest = _END_UNKNOWN if is_cut_off else "" if shown.outages or _is_effect(fault) else known.writes
         yield _fault_row(key, fault, known, rest)
     for place, outage in enumerate(shown.outages):
@@ -40,7 +40,7 @@ def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
     if node and fault.was_leader and what.startswith(f"{node} "):
         what = f"{node}, the leader,{what.removeprefix(node)}"
     is_lasting = fault.until_ns is None
-    has_duration = not known.incident.is_countdown if is_lasting else rule is None or bool(rule.ends)
+    has_duration = not known.incident.is_countdown if is_lasting else _has_end(fault)
     is_seen = is_lasting or (fault.is_begin_seen and fault.is_end_seen)
     sign = "> " if not is_seen else "up to " if fault.is_past else ""
     return Row(
@@ -61,11 +61,22 @@ def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
 
 
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
-    """An effect that only repeats the row of an outage is a step. What looks planned, or did no harm, is no fault."""
+    """What only repeats an election or an outage is a step. What looks planned, or did no harm, is no fault."""
+    if fault.cause == "leader_change":
+        return RowKind.STEPS
     is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration
     if is_repeat and any(_is_certain(outage) and _is_during(fault, outage) for outage in incident.outages):
         return RowKind.STEPS
     return RowKind.FAULTS if fault.severity >= Severity.WARNING else RowKind.OTHER
+
+
+def _has_end(fault: Fault) -> bool:
+    return fault.cause not in RULES or bool(RULES[fault.cause].ends)
+
+
+def _can_explain(fault: Fault) -> bool:
+    """A note about a moment, such as a change of the members, lingers for a while without doing harm."""
+    return fault.cause in RULES and (fault.severity >= Severity.WARNING or _has_end(fault))
 
 
 def _is_effect(fault: Fault) -> bool:
@@ -89,9 +100,10 @@ def _outage_row(key: str, outage: Outage, known: IncidentRow, faults: Sequence[F
         what = f"writes {'are' if is_lasting else 'were'} {outage.verb}"
     else:
         what = outage.phrase.removesuffix(outage.for_text)
-    during = [fault for fault in faults if fault.cause in RULES and _is_during(fault, outage)]
+    during = [fault for fault in faults if _can_explain(fault) and _is_during(fault, outage)]
     causes = [fault for fault in during if not _is_effect(fault)] or during
     why = _why(outage, known.incident, causes, is_lasting=is_lasting)
+    says_all = why.lower().startswith(what)  # as “Writes are refused (full database).” does
     return Row(
         key=key,
         at_ns=outage.began_ns[1],
@@ -99,8 +111,8 @@ def _outage_row(key: str, outage: Outage, known: IncidentRow, faults: Sequence[F
         type="outage" if is_certain else "pause",
         severity=Severity.CRITICAL if is_certain else Severity.WARNING if outage.shortest_ns else Severity.NOTICE,
         nodes=nodes_of(causes),
-        subject=as_sentence(what),
-        rest="" if why == as_sentence(what) else why,
+        subject=why if says_all else as_sentence(what),
+        rest="" if says_all else why,
         duration=outage.text if outage.for_text else "",
         duration_ns=outage.shortest_ns,
         is_lasting=is_lasting,

@@ -3,8 +3,9 @@
 Only the number, the time and the kind of each are kept. An event is read when its row is needed.
 """
 
+import json
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Final
 
@@ -16,7 +17,7 @@ from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, is_periodic, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.journal.search import event_heads
+from helios_desktop.core.journal.search import event_heads, events_with_words
 from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_budget import KeptEvents
@@ -27,10 +28,9 @@ from helios_desktop.core.timeline.row import Row, RowKind, event_row, kind_of
 _KINDS: Final = list(RowKind)
 _CODES: Final = {kind: code for code, kind in enumerate(_KINDS)}
 _NO, _YES, _UNKNOWN = 0, 1, 2
-_ENTRY: Final = np.dtype([("at_ns", "i8"), ("number", "i8"), ("kind", "u1"), ("is_in_chunk", "?"), ("match", "u1")])
+_AT_NS, _NUMBER, _KIND, _IS_IN_CHUNK, _MATCH = _COLUMNS = range(5)
+_BATCH: Final = 100
 _MAX_CACHED_ROWS: Final = 2_000
-
-Entries = npt.NDArray[np.void]
 
 
 def without_range(chosen: EventFilter) -> EventFilter:
@@ -39,10 +39,9 @@ def without_range(chosen: EventFilter) -> EventFilter:
 
 
 def _range_ns(chosen: EventFilter) -> tuple[int, int]:
-    since_ns, until_ns = chosen.since_ns, chosen.until_ns
-    return -LAST if since_ns is None else max(-LAST, min(since_ns, LAST)), (
-        LAST if until_ns is None else max(-LAST, min(until_ns, LAST))
-    )
+    since_ns = -LAST if chosen.since_ns is None else chosen.since_ns
+    until_ns = LAST if chosen.until_ns is None else chosen.until_ns
+    return max(-LAST, min(since_ns, LAST)), max(-LAST, min(until_ns, LAST))
 
 
 class EventIndex:
@@ -54,7 +53,7 @@ class EventIndex:
     def __init__(self, reader: JournalReader | None) -> None:
         self.kept = KeptEvents()
         self._reader = reader
-        self._entries: Entries = np.empty(0, _ENTRY)
+        self._entries = np.empty((len(_COLUMNS), 0), np.int64)
         self._filter = EventFilter()
         self._matcher = TextMatcher(self._filter)
         self._rows: dict[int, Row] = {}
@@ -80,87 +79,89 @@ class EventIndex:
             for at_ns, number, event_type, is_derived, is_in_chunk in heads
             if event_type not in CONTEXT_TYPES
         )
-        added, known = np.fromiter(listed, _ENTRY), self._entries
-        if not len(added):
+        added, known = np.fromiter(listed, (np.int64, len(_COLUMNS))).T, self._entries
+        if not added.size:
             return
-        if added["number"].min() <= known["number"].max(initial=-1):
-            known = known[~np.isin(known["number"], added["number"])]
+        if added[_NUMBER].min() <= known[_NUMBER].max(initial=-1):
+            known = known[:, ~np.isin(known[_NUMBER], added[_NUMBER])]
         # Only the end has to be sorted, unless the clock was set back.
-        place = np.count_nonzero(known["at_ns"] < added["at_ns"].min())
-        end = np.concatenate((known[place:], added))
-        self._entries = np.concatenate((known[:place], end[np.lexsort((end["number"], end["at_ns"]))]))
+        place = np.searchsorted(known[_AT_NS], added[_AT_NS].min())
+        end = np.hstack((known[:, place:], added))
+        end = end.take(np.lexsort((end[_NUMBER], end[_AT_NS])), axis=1)
+        self._entries = np.hstack((known[:, :place], end))
 
     def keep(self, is_kept: Callable[[int], bool], below: int, *, only_in_chunks: bool = False) -> None:
         """Forget the events below a number that are not kept."""
-        is_old = (self._entries["number"] < below) & (self._entries["is_in_chunk"] if only_in_chunks else True)
-        places = np.flatnonzero(is_old)
-        gone = [not is_kept(number) for number in self._entries["number"][places].tolist()]
+        entries = self._entries
+        places = np.flatnonzero((entries[_NUMBER] < below) & (entries[_IS_IN_CHUNK] >= only_in_chunks))
+        gone = [not is_kept(number) for number in entries[_NUMBER, places].tolist()]
         if any(gone):
-            self._entries = np.delete(self._entries, places[gone])
+            self._entries = np.delete(entries, places[gone], axis=1)
 
-    def read(self, numbers: Sequence[int]) -> Iterator[tuple[int, Event]]:
-        """Yield the events that still exist, in this order, one at a time: a message can be very large."""
-        for number in numbers:
-            check_cancelled()
-            event = self.kept.get(number)
-            if event is None and self._reader is not None:
-                stored = list(self._reader.notable_events("id = ?", number))
-                event = stored[0].event() if stored else None
-            if event is not None:
-                yield number, event
-
-    def rows(self, kinds: Iterable[RowKind], chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
+    def rows(self, kinds: Collection[RowKind], chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
         """Yield the matching rows."""
-        for place in map(int, self._places(kinds, chosen)[:: -1 if is_backwards else 1]):
-            number = int(self._entries["number"][place])
-            if self._entries["match"][place] == _UNKNOWN or number not in self._rows:
-                self._check(place)
-            if self._entries["match"][place] == _YES:
-                yield self._rows[number]
+        places = self._places(kinds, chosen)[:: -1 if is_backwards else 1]
+        for first in range(0, len(places), _BATCH):
+            some = places[first : first + _BATCH]
+            self._read(some)
+            numbers = self._entries[_NUMBER, some][self._entries[_MATCH, some] == _YES].tolist()
+            yield from [self._rows[number] for number in numbers]
 
-    def counts(self, kinds: Iterable[RowKind], chosen: EventFilter) -> Counter[RowKind]:
+    def counts(self, kinds: Collection[RowKind], chosen: EventFilter) -> Counter[RowKind]:
         """Return how many rows of these kinds match."""
         places = self._places(kinds, chosen)
-        for place in places[self._entries["match"][places] == _UNKNOWN].tolist():
-            self._check(place)
-        codes = self._entries["kind"][places][self._entries["match"][places] == _YES]
+        unknown = places[self._entries[_MATCH, places] == _UNKNOWN]
+        for first in range(0, len(unknown), _BATCH):
+            self._read(unknown[first : first + _BATCH])
+        codes = self._entries[_KIND, places][self._entries[_MATCH, places] == _YES]
         return Counter(dict(zip(_KINDS, np.bincount(codes).tolist(), strict=False)))
 
-    def _check(self, place: int) -> None:
-        """Read an event, and note its row and whether it matches."""
-        is_match = False
-        for number, event in self.read([int(self._entries["number"][place])]):
-            if len(self._rows) >= _MAX_CACHED_ROWS:
-                self._rows.clear()
-            row = self._rows[number] = event_row(number, event)
-            is_match = row.matches(self._filter, self._matcher, event)
-        self._entries["match"][place] = _YES if is_match else _NO
+    def _read(self, places: npt.NDArray[np.intp]) -> None:
+        """Make the rows of these entries, and find out whether they match, unless both are known."""
+        if len(self._rows) >= _MAX_CACHED_ROWS:
+            self._rows.clear()
+        numbers, match = self._entries[_NUMBER, places].tolist(), self._entries[_MATCH]
+        wanted = {
+            number: place
+            for number, place in zip(numbers, places.tolist(), strict=True)
+            if number not in self._rows or match[place] == _UNKNOWN
+        }
+        for number, event in self._events(list(wanted)):
+            place, row = wanted.pop(number), event_row(number, event)
+            self._rows[number] = row
+            if match[place] == _UNKNOWN:
+                match[place] = _YES if row.matches(self._filter, self._matcher, event) else _NO
+        match[list(wanted.values())] = _NO  # deleted, or in the format of a later version
 
-    def _places(self, kinds: Iterable[RowKind], chosen: EventFilter) -> npt.NDArray[np.intp]:
+    def _events(self, numbers: Sequence[int]) -> Iterator[tuple[int, Event]]:
+        """Yield the events that still exist, one at a time: a message can be very large."""
+        check_cancelled()
+        yield from ((number, event) for number in numbers if (event := self.kept.get(number)) is not None)
+        missing = [number for number in numbers if self.kept.get(number) is None]
+        if missing and self._reader is not None:
+            found = self._reader.notable_events("id IN (SELECT value FROM json_each(?))", json.dumps(missing))
+            yield from ((stored.id, event) for stored in found if (event := stored.event()) is not None)
+
+    def _places(self, kinds: Collection[RowKind], chosen: EventFilter) -> npt.NDArray[np.intp]:
         """Return where the entries of these kinds and this range are that match, or may match."""
         if (timeless := without_range(chosen)) != self._filter:
             self._prepare(timeless)
-        entries, (since_ns, until_ns) = self._entries, _range_ns(chosen)
-        is_chosen = np.zeros(len(_KINDS), np.bool_)
-        is_chosen[[_CODES[kind] for kind in kinds]] = True
-        is_within = (entries["at_ns"] >= since_ns) & (entries["at_ns"] < until_ns)
-        return np.flatnonzero(is_within & is_chosen[entries["kind"]] & (entries["match"] != _NO))
+        first, end = np.searchsorted(self._entries[_AT_NS], _range_ns(chosen)).tolist()
+        within, is_chosen = self._entries[:, first:end], np.array([kind in kinds for kind in _KINDS])
+        return np.flatnonzero(is_chosen[within[_KIND]] & (within[_MATCH] != _NO)) + int(first)
 
     def _prepare(self, chosen: EventFilter) -> None:
-        """Rule out what the journal's indexes can, without reading any event."""
-        matcher, numbers = TextMatcher(chosen), self._entries["number"]
+        """Decide what the journal's indexes can, without reading any event."""
+        matcher, numbers = TextMatcher(chosen), self._entries[_NUMBER]
         match = np.full(len(numbers), _YES if chosen == EventFilter() else _UNKNOWN)
         if self._reader is not None and chosen != EventFilter():
-            found = [
-                number
-                for _at_ns, number, event_type, _is_derived, node, observer in event_heads(
-                    self._reader, 0, LAST, chosen.text, types_worded_with
-                )
-                if chosen.matches_type(event_type) and chosen.matches_names(node, observer)
-            ]
+            heads = event_heads(self._reader, 0, LAST, chosen.text, types_worded_with)
+            possible = [head[1] for head in heads if chosen.matches_type(head[2]) and chosen.matches_names(*head[4:])]
+            certain = possible if matcher.is_empty else events_with_words(self._reader, chosen.text)
             is_stored = ~np.isin(numbers, self.kept.numbers())
-            match[is_stored] = np.where(np.isin(numbers[is_stored], found), _YES if matcher.is_empty else _UNKNOWN, _NO)
-        self._entries["match"], self._filter, self._matcher = match, chosen, matcher
+            match[is_stored & np.isin(numbers, () if chosen.pattern else certain)] = _YES
+            match[is_stored & ~np.isin(numbers, possible)] = _NO
+        self._entries[_MATCH], self._filter, self._matcher = match, chosen, matcher
 
 
 class PeriodicMessages:

@@ -32,8 +32,8 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
         return "state_change", {"old_state": "Follower", "new_state": name, "term": 100 + place}
     if name in ("added", "removed"):
         return "peer_change", {"event_type": name, "peer_id": "node4", "peer_address": "node4:7000"}
-    changed = {"snapshot": {"index": 48_000 + place}, "error": {"error": f"failure {place % 3}"}}.get(name, {})
-    return name, EXAMPLES.get(name, {}) | changed
+    own: dict[str, dict[str, Any]] = {"snapshot": {"index": 48_000 + place}, "error": {"error": f"failure {place % 3}"}}
+    return name, EXAMPLES.get(name, {}) | own.get(name, {})
 
 
 def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
@@ -79,7 +79,9 @@ def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, f
 
 @pytest.mark.slow
 @examples(25)
-@given(STREAMS, st.sampled_from(("", "node1", "became", "took 48", "was added", "reported fail")), st.integers(0, 40))
+@given(
+    STREAMS, st.sampled_from(("", "node1", "became", "took 48003", "was added", "reported fail")), st.integers(0, 40)
+)
 def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], text: str, since_s: int) -> None:
     observations, _words = played(stream)
     chosen = EventFilter(text=text, since_ns=observations[0].received_ns + since_s * NS)

@@ -1,0 +1,197 @@
+"""Which rows there are for faults, outages, elections, connections and routine, and what they say."""
+
+import sqlite3
+from contextlib import closing
+from datetime import UTC
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal.events import event_row as stored_row
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.change_text import types_worded_with
+from helios_desktop.core.model.event_filter import EventFilter, tokens
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.core.timeline.context import CONTEXT_TYPES
+from helios_desktop.core.timeline.folding import day_heading, fold
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from tests.core.cluster.scene import THREE, Scene, three_live
+from tests.core.journal.life import record
+from tests.core.timeline.timelines import followed, journal_of, recorded, rows_of
+from tests.tools.sequences.recording import RECORDINGS, read_recording
+
+
+def said(timeline: Timeline, *kinds: RowKind) -> list[str]:
+    rows = rows_of(timeline, Query(frozenset(kinds)))
+    return [f"{row.text} {row.duration}".strip().replace("\xa0", " ") for row in rows]
+
+
+def calm(scene: Scene, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> Scene:
+    for _period in range(seconds // 5):
+        scene.beat(leader, term, scene.now_ns // NS, but=but)
+        scene.wait(5)
+    return scene
+
+
+@pytest.mark.slow
+def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -> None:
+    with recorded(read_recording(RECORDINGS / "etcd-5.json.xz").observations, tmp_path / "a") as timeline:
+        assert said(timeline) == [
+            "Recording started. n1 was leader, term 2.",
+            "n2 was stopped. 31 s",
+            "n2 was partitioned. 36 s",
+            "n1, the leader, was stopped. 17 s",
+            "Writes were stopped. n2 was partitioned and n1 was stopped, so there was no quorum. 16.9 to 19.1 s",
+            "n1 became leader, term 3 (by this time)",
+            "Packets were probably lost on n2. 6 s",
+        ]
+        (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
+        assert outage.incident is not None
+        assert outage.incident.sentence.startswith("Writes were stopped for 16.9")
+        inside = EventFilter(since_ns=outage.at_ns + 5 * NS, until_ns=outage.at_ns + 6 * NS)
+        assert timeline.counts(inside, {RowKind.OUTAGES, RowKind.FAULTS}) == {RowKind.OUTAGES: 1, RowKind.FAULTS: 2}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["etcd-7", "etcd-20012", "go-kill-then-freeze-then-two-killed", "go-random-11"])
+def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path) -> None:
+    observations = read_recording(RECORDINGS / f"{name}.json.xz").observations
+    with recorded(observations, tmp_path / "a") as timeline:
+        rows, incidents = rows_of(timeline), timeline.incidents()
+        from_file = rows_of(timeline, Query(ALL_KINDS))
+    assert sum(row.fault is not None for row in rows) == sum(len(incident.faults) for incident in incidents) > 1
+    assert sum(row.outage is not None for row in rows) == sum(len(incident.outages) for incident in incidents)
+    assert all(row.outage and row.outage.shortest_ns for row in rows if row.kind is RowKind.OUTAGES)
+    from_memory = rows_of(followed(observations, every=10), Query(ALL_KINDS))
+    assert [(row.key, row.kind) for row in from_memory] == [(row.key, row.kind) for row in from_file]
+    # The journal's index must not hide a word that only the sentence has.
+    scene = Scene()
+    for observation in observations:
+        scene.see(observation)
+    for event in (event for event in scene.events if event.type not in CONTEXT_TYPES):
+        stored = set(tokens(" ".join(map(str, stored_row(0, 0, event)[3:9]))))
+        assert all(event.type in types_worded_with([word]) for word in set(tokens(event_row(0, event).text)) - stored)
+
+
+@pytest.mark.slow
+def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed(tmp_path: Path) -> None:
+    observations = read_recording(RECORDINGS / "etcd-5.json.xz").observations
+    begun = [seen for seen in observations if seen.received_ns < observations[0].received_ns + 100 * NS]
+    faults = Query(frozenset({RowKind.FAULTS, RowKind.OUTAGES}))
+    live = followed(begun, every=10).newest(faults, 2)
+    with recorded(begun, tmp_path / "a") as timeline:
+        killed = timeline.newest(faults, 2)
+    assert [(row.subject, row.is_lasting) for row in live] == [
+        ("Writes are stopped.", True),
+        ("n1, the leader, is probably stopped.", True),
+    ]
+    assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]
+    assert (killed[0].duration[:11], killed[1].rest) == ("at least 11", "Its end was not recorded.")
+
+
+def test_different_errors_stay_and_only_neighbours_are_folded() -> None:
+    scene = three_live()
+    for place, text in enumerate(("no space left", "", "", "timeout", "timeout", "", "try again")):
+        scene.wait(1)
+        data = {"error": text} if text else {"index": 100 + place}
+        scene.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
+    rows = followed(scene.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
+    assert [(row.text, len(folded)) for row, folded in fold(rows, UTC)] == [
+        ("node1 reported an error: try again", 1),
+        ("node3 took a snapshot at index 105", 1),
+        ("node1 reported an error: timeout (2 times since 08:00:04)", 2),
+        ("2 snapshots of node2 and node3, since 08:00:02", 2),
+        ("node1 reported an error: no space left", 1),
+    ]
+
+
+def test_days_have_headings_and_are_never_folded_together() -> None:
+    late, early, next_day = (
+        Row(key=str(at_s), at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="snapshot", subject="", event=at_s)
+        for at_s in (86_399, 10, 86_400)
+    )
+    assert [folded.rows for folded in fold([next_day, late, early], UTC)] == [(next_day,), (late, early)]
+    pairs = (next_day, None), (late, next_day), (early, late)
+    assert [day_heading(row, above, UTC) for row, above in pairs] == ["2 Jan", "1 Jan", ""]
+
+
+@pytest.mark.parametrize("is_pushed", [True, False])
+def test_election_is_one_row(*, is_pushed: bool) -> None:
+    scene = calm(three_live(), 10)
+    if is_pushed:
+        scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
+    timeline = followed(calm(scene, 10, "node2", 2).observations)
+    assert said(timeline, RowKind.ELECTIONS) == ["node2 became leader, term 2"]
+    assert said(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
+
+
+@pytest.mark.parametrize("away_s", [3, 40])
+def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
+    scene = calm(three_live(), 10)
+    scene.beat(commit=scene.now_ns // NS)
+    for node in THREE:
+        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    scene.wait(away_s)
+    away = followed(scene.observations).newest(Query(), 1)
+    scene.live(*THREE)
+    calm(scene, 10)
+    row = f"Helios Desktop lost its connection to node1, node2 and node3 (server closed) {away_s} s"
+    with recorded(scene.observations, tmp_path / "a") as timeline:
+        assert said(timeline)[1:] == said(followed(scene.observations))[1:] == [row]
+    assert [(row.is_lasting, row.duration_ns) for row in away] == [(True, away_s * NS)]
+
+
+def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
+    first, second = calm(three_live(), 10), Scene()
+    second.now_ns = first.now_ns + 60 * NS
+    second.live(*THREE)
+    record(tmp_path / "a", first.observations, calm(second, 10).observations)
+    with JournalReader(tmp_path / "a") as reader:
+        timeline = read_timeline(reader)
+        timeline.update(notes=[new_note("switch\nreplaced", 0, first.now_ns + NS)])
+        assert said(timeline)[1:] == [
+            "No data. Nothing was recorded: Helios Desktop was not running. 1 min",
+            "switch replaced",
+            "node1 was leader, term 1",
+        ]
+        assert [row.type for row in timeline.around(Query(), first.now_ns, 1)] == ["note", "no_data"]
+
+
+def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
+    scene = three_live()
+    for number in range(3):
+        calm(scene, 30).frame("node1", "error", {"error": f"number {number}"})
+    with journal_of(scene.observations, tmp_path / "a") as reader:
+        timeline = read_timeline(reader)
+        before, end = timeline.counts(EventFilter()), reader.chunks()[3].end_event
+        with closing(sqlite3.connect(tmp_path / "a")) as connection, connection:
+            connection.execute("DELETE FROM chunk WHERE end_event <= ?", (end,))
+            connection.execute("DELETE FROM event WHERE id < ?", (end,))
+        timeline.update()
+        assert timeline.counts(EventFilter()) == read_timeline(reader).counts(EventFilter())
+        assert 0 < timeline.counts(EventFilter())[RowKind.ERRORS] < before[RowKind.ERRORS]
+
+
+def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
+    scene = calm(three_live(), 30)
+    scene.frame("node1", "error", {"error": "full"})
+    chosen = EventFilter(text="node1")
+    with journal_of(scene.observations, tmp_path / "a") as reader:
+        timeline, allowed, counts = Timeline(reader), 0, None
+        while counts is None:
+            allowed += 3
+            answers = iter([False] * allowed)
+            token = is_cancelled.set(lambda answers=answers: next(answers, True))  # type: ignore[misc]
+            try:
+                timeline.update()
+                counts = timeline.counts(chosen)
+            except sqlite3.OperationalError:
+                continue
+            finally:
+                is_cancelled.reset(token)
+        assert allowed > 9
+        assert counts == read_timeline(reader).counts(chosen)
