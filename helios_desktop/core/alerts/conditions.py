@@ -100,9 +100,10 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         if incident.severity <= Severity.NOTICE:
             continue
         rule = RULES.get(incident.cause)
-        is_complete = health.writes is Writes.WORKING or (
-            rule and rule.mentions_writes and incident.main.until_ns is None
+        is_said = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
+            health.writes is Writes.STOPPED and incident.worst_outage and incident.outages[-1].ended_ns is None
         )
+        is_complete = health.writes is Writes.WORKING or is_said
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
         severity, due, named = find_urgency(incident, news_since_ns(state))
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)

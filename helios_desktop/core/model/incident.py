@@ -24,6 +24,9 @@ ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
+_ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs"})
+_ABOUT_WRITES: Final = frozenset({"no_space", "writes_stopped"})
+"""While these last, the title itself begins with what happens to writes."""
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
 """For the causes whose names do not fit after "probably"."""
 
@@ -452,11 +455,29 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     def summary(self, _event_type: str) -> str:
         """Return `text`, with the durations of the faults if the incident is closed."""
-        return "; ".join(filter(None, self.clauses(self.title.timed))) if self.is_closed else self.text()
+        return self._worded(self.title.timed) if self.is_closed else self.text()
 
     def text(self) -> str:
-        """Return what happened, who took over, and for how long writes were stopped."""
-        return "; ".join(filter(None, self.clauses(self.title.present if self.over_ns is None else self.title.past)))
+        """Return what happened, who took over, and for how long writes were stopped; the worst of that first."""
+        return self._worded(self.title.present if self.over_ns is None else self.title.past)
+
+    def _worded(self, title: str) -> str:
+        what, outage = self.clauses(title)
+        return f"{self.worst_outage}: {what}" if self.worst_outage else "; ".join(filter(None, (what, outage)))
+
+    @property
+    def worst_outage(self) -> str:
+        """The phrase for its outage, if that is the worst thing in it; otherwise "".
+
+        Danger to the data is worse, and so is the loss of a leader whose successor was elected within moments.
+        """
+        outage = self.outage
+        if outage is None or not outage.is_proved or any(fault.cause in _ABOUT_DATA for fault in self.faults):
+            return ""
+        if outage.ended_ns is None:
+            is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
+            return f"writes are {outage.verb}" if is_lasting and self.cause not in _ABOUT_WRITES else ""
+        return self.clauses("")[1] if outage.weight[0] else ""
 
     def clauses(self, title: str) -> tuple[str, str]:
         """Return a form of the title with the new leader; and the longest outage if that is over, or else ""."""

@@ -84,7 +84,7 @@ def test_each_outage_of_an_incident_notifies() -> None:
     for _outage in range(5):
         cluster.notified.clear()
         cluster.run(20, but=("node2", "node3"))
-        assert sum(alert.text.endswith("Writes are stopped.") for alert in cluster.notified) == 1
+        assert sum(alert.text.startswith("Writes are stopped:") for alert in cluster.notified) == 1
         cluster.run(15)
     assert len(cluster.alerting.all) == 1
 

@@ -224,7 +224,7 @@ def test_lost_quorum_is_one_critical_alert() -> None:
     first, *_second_loss, second = cluster.changed
     assert (first.subject, first.severity) == ("health", Severity.WARNING)
     assert (second.subject, second.severity) == ("health", Severity.CRITICAL)
-    assert second.text == "node2 and node3 are stopped. Writes are stopped."
+    assert second.text == "Writes are stopped: node2 and node3 are stopped."
 
 
 def test_leadership_transfer_is_no_alert() -> None:

@@ -56,7 +56,7 @@ def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
     scene.wait(20)
     conditions = find_conditions(scene.state).conditions
     assert {one.kind for one in conditions} == {"incident"}
-    assert conditions[-1].text.endswith(" Writes are stopped.")
+    assert conditions[-1].text == "Writes are stopped: node1, node2 and node3 are stopped."
     assert conditions[-1].severity is Severity.CRITICAL
 
 

@@ -91,13 +91,26 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
     worst = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
     # What lasts is always named, because an alert may be about it.
     shown = [part for part in parts if part in worst or (is_present and part[0].until_ns is None)]
-    text = phrase(shown[0], is_present=is_present, is_timed=is_timed)
-    for (before, *_), part in pairwise(shown):
-        if is_present and part[0].until_ns is None:
-            word = "and" if before.until_ns is None else "and now"
-        else:
-            word = "then" if part[0].since_ns - before.since_ns >= TOGETHER_NS else "and"
-        text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
+
+    def is_present_part(part: Part) -> bool:
+        return is_present and part[0].until_ns is None
+
+    def in_order(some: Sequence[Part]) -> str:
+        text = phrase(some[0], is_present=is_present, is_timed=is_timed)
+        for before, part in pairwise(some):
+            is_later = part[0].since_ns - before[0].since_ns >= TOGETHER_NS and not is_present_part(part)
+            word = "then" if is_later else "and now" if is_present_part(part) > is_present_part(before) else "and"
+            text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
+        return text
+
+    # A sentence is cut from its end, so it begins with the worst part; of equal ones, with the first.
+    head = max(shown, key=lambda part: max(fault.weight[:2] for fault in part))
+    others = [part for part in shown if part is not head]
+    earlier = [part for part in shown[: shown.index(head)] if not is_present_part(part)]
+    text = in_order([head, *(part for part in others if part not in earlier)])
+    if earlier:
+        is_alone = len(earlier) == len(others) and earlier[-1][0].since_ns + TOGETHER_NS > head[0].since_ns
+        text += f"{', and' if is_alone and not is_present_part(head) else '; before that,'} {in_order(earlier)}"
     more = sum(len(part) for part in parts if part not in shown)
     return f"{text}, with {plural(more, 'more fault')}" if more else text
 

@@ -42,7 +42,7 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster.run(12)
     (incident,) = cluster.incidents
     assert incident.new_leader == "b"
-    assert incident.text() == "c was probably partitioned, and now a is probably frozen"  # c was not restarted
+    assert incident.text() == "a is probably frozen; before that, c was probably partitioned"  # c was not restarted
 
 
 @pytest.mark.parametrize("missing", [0, 1, 40])

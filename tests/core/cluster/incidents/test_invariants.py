@@ -105,7 +105,7 @@ def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
     assert cluster.hold(60, "slow_disk b") == []
     (slow,) = cluster.hold(15, "slow_disk b")
     (dead,) = cluster.hold(4, "unreachable b")
-    assert (dead.number, dead.text) == (slow.number, "b had a slow disk, and now b is unreachable.")
+    assert (dead.number, dead.text) == (slow.number, "b is unreachable; before that, b had a slow disk.")
     assert cluster.hold(20, "stopped b") == []  # only the cause has become clearer
 
 

@@ -171,7 +171,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
         ("quota-exceeded", "The cluster ran out of space", "Refused for 39.9"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
-        ("data-diverges", "n1 was stopped, then data differed on n1", ""),
+        ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was stopped", ""),
         ("single-killed", "n1 was stopped", "Stopped for 37.8"),
         ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],

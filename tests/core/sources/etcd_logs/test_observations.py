@@ -148,7 +148,7 @@ def test_two_losses_are_one_incident_and_keep_their_times() -> None:
     faults = [fault("stopped", "b", 100, 120), fault("stopped", "c", 106, 140)]
     past = history(led(121, "a", 3, "ab"), faults, [outage(106, 121)])
     assert summaries(past) == [
-        "b was stopped for 20 s, then c was stopped for 34 s; there was no leader for 15.0 to 15.5 s",
+        "there was no leader for 15.0 to 15.5 s: b was stopped for 20 s, then c was stopped for 34 s",
     ]
     assert folded(past, 110)[0].health.writes is Writes.STOPPED
     assert [one.votes for one in incidents(past)] == [Votes(1, 3, 2)]
