@@ -14,11 +14,11 @@ from helios_desktop.core.cluster.incidents.advice import cluster_steps
 from helios_desktop.core.cluster.incidents.rows import final_rows, incident_row
 from helios_desktop.core.cluster.incidents.story import EvidenceLine, incident_story
 from helios_desktop.core.cluster.rules.rule import Step
-from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
 from helios_desktop.core.model.formatting import date_text, minute_text, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.timeline.row import Row
 
 _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
 _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
@@ -34,11 +34,12 @@ def incident_line(moment: Moment, incident: Incident, width: int) -> Content:
     return spread(line(_time(moment, row.at_ns), sign, text), (row.state or row.duration, colour), width)
 
 
-def event_row(moment: Moment, event: Event, width: int) -> Content:
-    """Return when an event happened, to which member, and its summary."""
-    sign = f" {SEVERITY_SIGNS[event.severity]} ", _COLOURS.get(event.severity, FAINT)
-    text, name = moment.names.shorten(summary(event)), moment.names.of(event.node or event.observer)
-    return left(line(_time(moment, event.at_ns), sign, ("" if name in text else f"{name}: ", QUIET), text), width)
+def timeline_line(moment: Moment, row: Row, width: int) -> Content:
+    """Return a row of the timeline: when, what happened, and for how long."""
+    sign = f" {SEVERITY_SIGNS[row.severity]} ", _COLOURS.get(row.severity, FAINT)
+    rest = f" {moment.names.shorten(row.rest)}".rstrip(), QUIET
+    text = line(_time(moment, row.at_ns), sign, moment.names.shorten(row.subject), rest)
+    return spread(text, (row.duration, QUIET), width) if row.duration else left(text, width)
 
 
 def _time(moment: Moment, at_ns: int) -> tuple[str, str]:

@@ -1,35 +1,30 @@
 """What the terminal view shows at one moment."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
 from helios_desktop.cli.terminal.cells import widest
-from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
-from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_budget import KeptEvents
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.timeline.row import Query, Row
+from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 
 MAX_ROWS: Final = 500
-"""How many incidents are kept, and how many events."""
-_CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES)
+"""How many incidents are listed, and how many rows of the timeline."""
 
 
 @dataclass(frozen=True)
 class Moment:
     """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
 
-    incidents, events: newest first, the incidents that last before all others; no periodic messages
-    first_ns:          when the recording begins, of which this is the end; None for a live cluster
+    incidents, rows: newest first, the incidents that last before all others
+    first_ns:        when the recording begins, of which this is the end; None for a live cluster
     """
 
     name: str
@@ -38,7 +33,7 @@ class Moment:
     series: SeriesStore
     now_ns: int
     incidents: tuple[Incident, ...]
-    events: tuple[Event, ...]
+    rows: tuple[Row, ...]
     first_ns: int | None = None
 
     @cached_property
@@ -74,39 +69,31 @@ class Moment:
 
 
 class Moments:
-    """Reads the present of a cluster. It keeps incidents and events longer than the log does.
+    """Reads the present of a cluster.
 
-    incidents, events: all those of a replay, oldest first, since its log has only the last ones
+    recorded: the incidents and the newest rows of a replay, since its log has only the last events
     """
 
-    def __init__(self, source: ClusterSource, incidents: Sequence[Incident] = (), events: Sequence[Event] = ()) -> None:
+    def __init__(self, source: ClusterSource, recorded: tuple[list[Incident], list[Row]] | None = None) -> None:
         self._source = source
-        self._log: EventLog | None = source.log if events else None
-        self._next = source.log.end
-        self._incidents = {incident.key: incident for incident in incidents}
-        self._events = KeptEvents()
-        self._count = 0
-        self._add(events)
-
-    def _add(self, events: Sequence[Event]) -> None:
-        for event in events:
-            self._events.pop(self._count - MAX_ROWS)
-            self._events.put(self._count, event)
-            self._count += 1
+        self._recorded = recorded
+        self._feed, self._timeline = LiveFeed(), Timeline()
 
     def take(self) -> Moment:
         """Return the present."""
-        source, log, state = self._source, self._source.log, self._source.state
-        events = [log[number] for number in log.select(_CHANGES, self._next if log is self._log else 0)]
-        self._log, self._next = log, log.end
-        self._add(events)
-        kept = tuple(filter(None, map(self._events.get, reversed(range(self._count - MAX_ROWS, self._count)))))
-        reported = (event.body for event in events if isinstance(event.body, Incident))
-        known = self._incidents | {incident.key: incident for incident in (*reported, *state.open_incidents)}
+        source, state, now_ns = self._source, self._source.state, self._source.now_ns()
+        if self._recorded is None:
+            self._timeline.update(self._feed.take(source.log, state, now_ns))
+        reported, rows = self._recorded or listed_of(self._timeline)
+        known = {incident.key: incident for incident in (*reported, *state.open_incidents)}
         incidents = sorted(
             known.values(), key=lambda incident: (incident not in state.open_incidents, -incident.since_ns)
         )[:MAX_ROWS]
-        self._incidents = {incident.key: incident for incident in incidents}
         name, label = source.config.name, environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
-        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), kept, first_ns)
+        return Moment(name, label, state, source.series, now_ns, tuple(incidents), tuple(rows), first_ns)
+
+
+def listed_of(timeline: Timeline) -> tuple[list[Incident], list[Row]]:
+    """Return the incidents, and the rows that the view lists."""
+    return timeline.incidents(), timeline.newest(Query(), MAX_ROWS)

@@ -9,7 +9,7 @@ from textual.content import Content
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import FAINT, QUIET, RAISED, STRONG, WARNING, box, left, line, spread, wrapped
 from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_rows, member_graphs
-from helios_desktop.cli.terminal.incidents import event_row, incident_line, why_rows
+from helios_desktop.cli.terminal.incidents import incident_line, timeline_line, why_rows
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.headline import headline_since_ns
@@ -42,7 +42,7 @@ _BANDS: Final = {
 _HELP: Final = (
     ("↑ ↓", "Select an incident, or scroll. Page Up, Page Down, Home and End work too."),
     ("Enter", "Why? Show the cause of the incident, its impact on writes, and what to do."),
-    ("e", "Show the events, without periodic messages like status and latency."),
+    ("e", "Show the timeline of events, without periodic messages like status and latency."),
     ("g", "Show the next graph of the members."),
     ("r", "Change the time range of the graphs."),
     ("p", "Pause the view, or go live again. Monitoring continues."),
@@ -246,8 +246,8 @@ def _text_panel(moment: Moment, choices: Choices, width: int) -> tuple[str, list
         incident = next((incident for incident in moment.incidents if incident.key == choices.selected), None)
         return "Why?", why_rows(moment, incident, min(width, _MAX_TEXT_WIDTH))
     if choices.mode == "events":
-        rows = [event_row(moment, event, width) for event in moment.events]
-        return "Events, without periodic messages", rows or [line(("No events so far.", FAINT))]
+        rows = [timeline_line(moment, row, width) for row in moment.rows]
+        return "Timeline, without periodic messages", rows or [line(("No events so far.", FAINT))]
     return "Help", [row for keys, text in _HELP for row in wrapped(line(text), width, left((keys, STRONG), 9))]
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import cache, partial
 from importlib.resources import files
+from itertools import chain, islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -18,13 +19,10 @@ from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
 from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
-from helios_desktop.core.export.report_reading import RecordedRange, read_range
+from helios_desktop.core.export.report_reading import MAX_STORY_EVENTS, RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.journal.manifest import Manifest
-from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import (
@@ -35,8 +33,9 @@ from helios_desktop.core.model.formatting import (
     latency_text,
     signed_text,
 )
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, as_quoted
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import as_sentence, plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
@@ -44,6 +43,8 @@ from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source,
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
+from helios_desktop.core.timeline.row import Query, Row, RowKind
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
@@ -56,18 +57,16 @@ _NAME_LENGTH: Final = 18
 """How many characters of a name fit beside a lane or a line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
-_NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
+_MAIN_KINDS: Final = (RowKind.OUTAGES, RowKind.FAULTS, RowKind.ELECTIONS, RowKind.MEMBERSHIP, RowKind.OTHER)
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
     "lost": "M3 3L13 13M13 3L3 13",
-    "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
-    "back": "M8 4A4 4 0 1 1 7.9 4Z",
     "gap": "M3 8H13",
+    "back": "M8 4A4 4 0 1 1 7.9 4Z",
+    "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
 }
-"""The SVG paths of the signs of `report_summary.Line`."""
-_IMPORTANCE: Final = ("critical", "lost", "gap", "leader", "back")
-"""If there are too many lines, the first of these stay."""
+"""The SVG paths of the signs in *What happened*. If there are too many lines, those with the first signs stay."""
 
 
 class Table(NamedTuple):
@@ -143,11 +142,10 @@ def _template_values(
     measured = [] if summary.incidents else checked_curves(span)
     recorded.fill(curves + overview + measured, job)
     checked = what_was_checked(summary, measured)
-    # Without a time range, the index has the number of events.
-    within = (None if span[0] == manifest.first_ns else span[0], None if span[1] - 1 == manifest.last_ns else span[1])
-    events, note = _read_events(reader, replace(event_filter, since_ns=within[0], until_ns=within[1]), job)
-    lines = report_summary.lines(summary, main)
-    shown = sorted(lines, key=lambda line: _IMPORTANCE.index(line.sign))[:MAX_LINES]
+    timeline, within = read_timeline(reader), EventFilter(since_ns=span[0], until_ns=span[1])
+    listed, note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
+    lines = _main_rows(timeline, within, main)
+    shown = sorted(lines, key=lambda row: list(_SIGNS).index(_sign(row)))[:MAX_LINES]
     title, reason = report_summary.headline(summary)
     notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
     is_simulated = any(session.end.is_simulated for session in sessions)
@@ -160,10 +158,11 @@ def _template_values(
         "reason": reason,
         "server": summary.end.server,
         "is_about_one": main is not None,
+        "outage": as_sentence(main.worst_outage) if main and main.worst_outage else "",
         "stories": [(story, chart(summary, own, clock, story)) for story, own in zip(stories, curves, strict=True)],
         "overview": next((chart(summary, own, clock, None) for own in overview), None),
         "names": short_names(node for session in sessions for node in session.end.members),
-        "lines": sorted(shown, key=lambda line: line.at_ns),
+        "lines": [(row, _sign(row)) for row in sorted(shown, key=lambda row: row.position)],
         "more_lines": len(lines) - len(shown),
         "source": SOURCES[summary.end.source].wording.origin or _source_text(sessions, missing, summary.end.server),
         "checked": checked,
@@ -171,7 +170,8 @@ def _template_values(
         "has_connections": summary.end.has_connections,
         "blind_spot": summary.end.health.blind_spot,
         "events_note": note,
-        "events": events,
+        "rows": listed,
+        "is_cut": any(session.is_cut for session in sessions),
         "gaps": _gap_table(summary, clock),
         "quality": _quality_table(sessions, summary.end.server),
         "notes": notes[:MAX_ROWS],
@@ -196,26 +196,43 @@ def _overlap(wanted: Range, span: Range) -> Range:
     return (since_ns, until_ns) if since_ns < until_ns else span
 
 
-def _read_events(reader: JournalReader, event_filter: EventFilter, job: Job) -> tuple[list[Event], str]:
-    """Return the first selected events, and a sentence about how many there are.
-
-    Without types or severities in the filter, only notable events are selected.
-    """
-    is_notable_only = event_filter.types is None and event_filter.severities is None
-    search = Search(reader, replace(event_filter, severities=_NOTABLE if is_notable_only else event_filter.severities))
-    counted = job.last_count(search.count())
-    rows: list[Event] = []
-    for block in search.events():
-        rows += map(_with_quotes, block[: MAX_EVENTS - len(rows)])
+def _read_rows(timeline: Timeline, chosen: EventFilter, job: Job) -> tuple[list[tuple[Row, Event | None]], str]:
+    """Return the first selected rows with their events, and sentences about how many there are."""
+    kinds = Query(filter=chosen).listed_kinds
+    counts = timeline.counts(chosen, kinds)
+    note = f"{count_text(counts.total(), 'event')}."
+    if chosen.types is not None:
+        note += f" Only these types: {', '.join(sorted(chosen.types))}."
+    elif counts.total() > MAX_EVENTS and counts.pop(RowKind.SNAPSHOTS, 0):
+        kinds -= {RowKind.SNAPSHOTS}
+        note += " Snapshots are left out."
+    listed: list[tuple[Row, Event | None]] = []
+    for row, event in islice(timeline.with_events(Query(kinds, chosen)), MAX_EVENTS):
+        listed.append((row, event and _with_quotes(event)))
         job.step()
-        if len(rows) >= MAX_EVENTS:
-            break
-    note = _counted(counted.total, "notable event" if is_notable_only else "event") + "."
-    if event_filter.types is not None:
-        note += f" Only these types: {', '.join(sorted(event_filter.types))}."
-    if counted.total > len(rows):
-        note += f" The first {count_text(len(rows))} are shown. For all, use helios-desktop export, or a shorter range."
-    return rows, note
+    if counts.total() > MAX_EVENTS:
+        note += f" The first {MAX_EVENTS} are shown. For all, use helios-desktop export, or a shorter range."
+    return listed, note
+
+
+def _main_rows(timeline: Timeline, within: EventFilter, described: Incident | None) -> list[Row]:
+    """Return the rows of *What happened*, without those that the story of the one described incident has."""
+
+    def is_listed(row: Row) -> bool:
+        if row.incident is not None:
+            return described is None or row.incident.key != described.key
+        if row.kind is RowKind.ELECTIONS and described is not None:
+            return not described.since_ns <= row.at_ns <= (described.until_ns or row.at_ns)
+        return row.kind is not RowKind.OTHER or row.duration_ns is not None
+
+    found = (timeline.oldest(Query(frozenset({kind}), within), MAX_STORY_EVENTS) for kind in _MAIN_KINDS)
+    return list(filter(is_listed, chain.from_iterable(found)))
+
+
+def _sign(row: Row) -> str:
+    if row.incident is not None:
+        return {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}.get(row.severity, "back")
+    return {RowKind.ELECTIONS: "leader", RowKind.OTHER: "gap"}.get(row.kind, "back")
 
 
 def _counted(count: int, noun: str) -> str:
@@ -335,7 +352,6 @@ def _template() -> Template:
     environment.globals.update(
         count_text=count_text,
         duration_text=duration_text,
-        summary=event_summary,
         signs=_SIGNS,
         warnings_title=WARNINGS_TITLE,
         fits=lambda name: len(name) <= _NAME_LENGTH,

@@ -21,7 +21,7 @@ from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_graphs import Curves, Range
-from helios_desktop.core.export.report_summary import SUMMARY_TYPES, RangeSummary, RecordedPart
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest, find_manifest
@@ -29,6 +29,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.recordings.reprocess import slice_start
 
 MAX_STORY_EVENTS: Final = 10_000
@@ -96,7 +97,7 @@ def _read_session(
     # If the run continues after the range, its last state is valid until the end of the range.
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
     found: list[Event] = []
-    wanted = EventFilter(types=SUMMARY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    wanted = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
     for block in Search(reader, wanted).events():
         # Without the raw messages, which need much more memory than the rest.
         found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)

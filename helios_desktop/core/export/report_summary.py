@@ -1,4 +1,4 @@
-"""What a report says about its whole time range: a headline, and one line per incident or gap."""
+"""What a report says about its whole time range: its incidents, and a headline."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,15 +12,12 @@ from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event import summary as event_summary
-from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
-from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.sources.registry import SOURCES
 
-SUMMARY_TYPES: Final = INCIDENT_TYPES | {"peer_change"}
 _BRIEF_S: Final = 2
 _DATA_TITLES: Final = {
     "data_lost": "Data was lost",
@@ -32,7 +29,7 @@ _DATA_TITLES: Final = {
 
 @dataclass(frozen=True)
 class RecordedPart:
-    """An unbroken part of a recording, with the states at its ends, and its events of `SUMMARY_TYPES`.
+    """An unbroken part of a recording, with the states at its ends, and the events of its incidents.
 
     roles:  the roles of each node, oldest first
     is_cut: there are more events, which are left out
@@ -68,15 +65,6 @@ class ReportedIncident(NamedTuple):
         """Whether the incident disturbed the cluster, unlike a certificate that expires, for example."""
         causes = (fault.cause for fault in self.incident.faults)
         return any(cause not in RULES or RULES[cause].scope is not Scope.CONDITION for cause in causes)
-
-
-class Line(NamedTuple):
-    """One line of *What happened*. `sign` is "critical", "lost", "leader", "back" or "gap"."""
-
-    at_ns: int
-    sign: str
-    what: str
-    more: str = ""
 
 
 @dataclass(frozen=True)
@@ -189,33 +177,3 @@ def _leader_text(health: ClusterHealth) -> str:
     if health.leader is None:
         return "the leader is unknown"
     return f"{health.leader} is leader" if health.term is None else f"{health.leader} is leader, term {health.term}"
-
-
-# --- What happened ----------------------------------------------------------------------------------------------------
-
-
-def lines(summary: RangeSummary, without: Incident | None = None) -> list[Line]:
-    """Return the lines of the incidents, of changes of the members, and of missing data, oldest first."""
-    found = [_incident_line(row) for row, _session in summary.incidents if row.incident is not without]
-    for session in summary.sessions:
-        changes = (event for event in session.events if event.type == "peer_change")
-        found += (Line(event.at_ns, "back", as_sentence(event_summary(event), event.node)) for event in changes)
-        if session.is_cut:
-            what, more = "Later incidents are left out.", "Select a shorter range to see them."
-            found.append(Line(session.events[-1].at_ns, "critical", what, more))
-    for gap in summary.missing:
-        what = f"Nothing was recorded for {duration_text(gap.until_ns - gap.since_ns)}."
-        found.append(Line(gap.since_ns, "gap", what, as_sentence(gap.reason_text)))
-    for blind in chain.from_iterable(session.end.blind_spans for session in summary.sessions):
-        until_ns = summary.sessions[-1].until_ns if blind.until_ns is None else blind.until_ns
-        if until_ns > summary.sessions[0].since_ns and blind.since_ns < summary.sessions[-1].until_ns:
-            what = f"No {summary.end.server} reported a status for {duration_text(until_ns - blind.since_ns)}."
-            found.append(Line(blind.since_ns, "gap", what))
-    return sorted(found, key=lambda line: line.at_ns)
-
-
-def _incident_line(row: IncidentRow) -> Line:
-    signs = {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}
-    sign = signs.get(row.severity, "back" if row.incident.new_leader is None else "leader")
-    more = row.writes if row.what == row.sentence else ""  # otherwise the summary has the outage
-    return Line(row.at_ns, sign, as_sentence(row.summary, *row.incident.nodes), more)

@@ -13,7 +13,7 @@ from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import state_at, state_before
 
@@ -59,10 +59,3 @@ def all_incident_rows(path: Path, within: Within) -> list[IncidentRow]:
         for row in sorted(rows, key=lambda row: row.at_ns)
         if (until_ns is None or row.at_ns < until_ns) and (since_ns is None or row.at_ns + row.duration_ns >= since_ns)
     ]
-
-
-def last_changes(path: Path, limit: int) -> list[Event]:
-    """Return the last events without periodic messages, oldest first. Raises `RecordingError`."""
-    with opened(path) as reader:
-        numbers = Search(reader, EventFilter(hidden_types=PERIODIC_TYPES)).older(LAST, limit).numbers.tolist()
-        return [event for number in sorted(numbers) if (event := reader.event(number)) is not None]

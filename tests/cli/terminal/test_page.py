@@ -68,6 +68,14 @@ def test_killed_leader_keeps_its_place_without_its_old_values() -> None:
     assert any(re.match(r"│ ✕ ip-\S+ +Unreachable +[A-Z][a-z ]+ since [\d:]+ +│", row) for row in members)
 
 
+def test_events_are_the_rows_of_the_timeline() -> None:
+    text = screen(PlayedMonitor(captured("leader_killed", 19, {})), choices=Choices(mode="events"))
+    rows = text.splitlines()
+    words = "became leader", "Writes were stopped.", ", the leader, is", "Monitoring started."
+    first = rows.index(row_of(text, "Timeline")) + 1
+    assert [word in row for word, row in zip(words, rows[first:], strict=False)] == [True] * 4, text
+
+
 def test_incident_has_the_same_duration_in_its_row_and_in_its_story(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.cluster.incidents.grouping.CALM_NS", 8 * NS)  # the capture ends early
     monitor = PlayedMonitor(captured("leader_killed", 1_000))

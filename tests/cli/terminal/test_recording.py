@@ -30,6 +30,7 @@ async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypa
     assert await show_recording_view(path) == 0
     overview, why = screens
     assert "1 incident" in overview
-    assert "cp1, cp2 and cp3 were stopped" in overview
+    assert "There was no leader for 12.2 to 12.6" in overview
+    assert "cp1, cp2 and cp3 were stopped" in why
     assert not any(word in overview for word in ("Live", "Pause", "Commits", "NOW"))
     assert ".log:" in why

@@ -16,16 +16,19 @@ from helios_desktop.core.export import report_reading
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
+from helios_desktop.core.timeline.timeline import read_timeline
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
 from tests.core.sources.etcd.captures import observations as etcd_observations
 from tests.core.sources.etcd.polled import without_metrics
+from tests.core.timeline.timelines import rows_of
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow(keep_every=5)
@@ -126,11 +129,19 @@ def test_step_that_changes_etcd_is_a_link(tmp_path: Path) -> None:
 
 def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
     events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
-    change = next(event for event in events if "state_change" in event.text)
-    assert "Follower → Leader, term 3 inferred, up to 5.0 s earlier" in change.text
+    change = next(event for event in events if "became leader" in event.text)
+    assert "became leader, term 3 inferred, up to 5.0 s earlier" in change.text
     before, after = (pre.text for pre in change.one("details").all("pre"))
     assert '"state":"Follower"' in before
     assert '"state":"Leader"' in after
+
+
+def test_report_lists_the_rows_of_the_timeline(stopped: Path) -> None:
+    events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
+    with JournalReader(stopped) as reader:
+        rows = rows_of(read_timeline(reader))
+    assert {"fault", "leader_change"} < {row.type for row in rows}
+    assert [event.all("bdi")[2].text for event in events] == [" ".join(row.text.split()) for row in rows]
 
 
 def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
@@ -223,8 +234,10 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     play_seconds(second, 30, "node2", 4)
     page = report(record(tmp_path / "runs.helios", scene.observations, second.observations))
     text = sentences(page)
-    assert any("No server reported a status for 30 min" in line for line in text), text
-    assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min. Helios Desktop was not running."
+    assert text == [
+        "08:01:00.0 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 30 min",
+        "08:32:00.0 No data. Nothing was recorded: Helios Desktop was not running. · 5 min",
+    ]
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))
 
@@ -239,7 +252,7 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     play_seconds(scene, 30, "node3", 6)
     seen = scene.observations
     page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
-    assert "08:00:30.0 Nothing was recorded for 30.0 s. Disk full." in sentences(page)
+    assert "08:00:30.0 No data. Nothing was recorded: disk full. · 30 s" in sentences(page)
     assert lanes(page)[-1].startswith("leader, term 6")
 
 

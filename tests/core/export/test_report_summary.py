@@ -1,15 +1,13 @@
 """What a report says about the incidents of its range, and what it does not claim."""
 
-from datetime import UTC
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, lines, read_summary
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, read_summary
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
@@ -19,7 +17,6 @@ NS = 1_000_000_000
 START_S = 1_800_000_000
 """2027-01-15 08:00:00 UTC"""
 END_S = 600
-CLOCK = Clock(UTC, START_S * NS, (START_S + END_S) * NS)
 
 
 def ns(second: float) -> int:
@@ -46,12 +43,7 @@ def story(*incidents: Incident) -> RangeSummary:
     return read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
 
 
-def printed(found: RangeSummary) -> list[str]:
-    """Return the lines of *What happened*."""
-    return [f"{CLOCK.time(line.at_ns, 1)[3:]} {line.sign}: {line.what} {line.more}".strip() for line in lines(found)]
-
-
-def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
+def test_longest_outage_is_the_title() -> None:
     short, long = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4)), Outage((ns(400), ns(401)), ns(440), ns(441))
     found = story(
         incident("partitioned", "node1", 130, 489, outages=(short,), ending=Ending.RECOVERED),
@@ -61,7 +53,6 @@ def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
     title, reason = headline(found)
     assert title == f"Writes were stopped for {long.text} (longest of 2 interruptions)"
     assert reason == "There were 2 incidents. All are resolved."
-    assert printed(found)[1].endswith(f"{long.text}.")
 
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
@@ -70,7 +61,6 @@ def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
     title, reason = headline(found)
     assert title == f"The observed members could not write for {outage.text}"
     assert reason.endswith("At the end of this report, it was not resolved.")
-    assert printed(found)[0].endswith(f"{title}.")
 
 
 @pytest.mark.parametrize(("wrote", "title"), [(True, "Writes continued"), (False, "No outage was seen")])
@@ -80,13 +70,11 @@ def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title
     )
     assert headline(found)[0] == title
     assert ("it is unknown whether writes worked" in headline(found)[1]) is not wrote
-    assert [line.endswith("Writes continued.") for line in printed(found)] == [True, wrote]
 
 
 def test_slow_writes_are_the_title_if_none_stopped() -> None:
     found = story(incident("slow_disk", "node2", 100, 150, wrote=True, slow_s=40))
     assert headline(found)[0] == "Writes were slow"
-    assert "continued" not in printed(found)[0]
 
 
 @pytest.mark.parametrize(("node", "title"), [("", "Data was lost"), ("node2", "Writes continued")])
