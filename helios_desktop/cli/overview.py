@@ -16,6 +16,7 @@ from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, escaped_line, printable
 
@@ -71,7 +72,7 @@ def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
     """Return a line for each member, in the order of their names, and an empty line."""
-    members = sorted(health.members.values(), key=lambda member: member.id)
+    members = sorted(health.members.values(), key=lambda member: name_order(member.id))
     width = max((len(printable(member.id)) for member in members), default=0)
     return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
 

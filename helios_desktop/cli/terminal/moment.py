@@ -9,6 +9,7 @@ from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
@@ -50,7 +51,7 @@ class Moment:
     @cached_property
     def members(self) -> list[MemberHealth]:
         """The members in the order of their names."""
-        return [self.health.members.get(name) or MemberHealth(name) for name in sorted(self.state.nodes)]
+        return [self.health.members.get(name) or MemberHealth(name) for name in sorted_names(self.state.nodes)]
 
     @cached_property
     def names(self) -> ShortNames:

@@ -16,7 +16,7 @@ from helios_desktop.core.model.health import ClusterHealth, Finding, Health, Mem
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text, plural
+from helios_desktop.core.model.sentences import members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import MORE_SESSIONS, explain
 
@@ -65,7 +65,7 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
 
 def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
     """Return a sentence about the connections that fail at a tunnel; "" if there are none."""
-    nodes = sorted({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
+    nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
 

@@ -24,7 +24,7 @@ from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.sentences import members_text, names_text, plural
+from helios_desktop.core.model.sentences import members_text, names_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.registry import SOURCES
 
@@ -136,7 +136,7 @@ def _period_text(summary: RangeSummary, length: str) -> str:
 
 
 def _members_text(summary: RangeSummary) -> str:
-    nodes = sorted({node for session in summary.sessions for node in session.end.members})
+    nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
     known_ns = Counter[str]()
     for session in summary.sessions:
         for node in nodes:
@@ -213,7 +213,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
         "lowest" if kind.is_low_bad else "peak",
         kind.quantity.text(float(np.median(np.concatenate([curve.high[curve.columns] for _key, curve in lines])))),
         kind.quantity.text(kind.high) if math.isfinite(kind.high) else "",
-        "all" if len(names) == len(state.members) > 1 else members_text(sorted(names)),
+        "all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
         sum(curve.samples for _key, curve in lines),
         worst > kind.high,
         kind.explanation,

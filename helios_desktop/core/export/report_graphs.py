@@ -28,6 +28,7 @@ from helios_desktop.core.model.formatting import Clock, duration_text
 from helios_desktop.core.model.health import LOST
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 COLUMNS: Final = 600
@@ -326,7 +327,7 @@ class Chart(NamedTuple):
 def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentStory | None) -> Chart:
     """Draw the range of `curves`, with the marks of an incident if it is about one."""
     span = curves.span
-    nodes = sorted({node for session in summary.sessions for node in session.end.members})
+    nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
     lanes = [(node, lane(node, summary.sessions, summary.incidents, span, clock)) for node in nodes[:MAX_LANES]]
     for node, bars in lanes:
         if story is not None and all(bar.kind != "lost" for bar in bars):

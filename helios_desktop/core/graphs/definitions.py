@@ -37,6 +37,7 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -355,7 +356,10 @@ def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state
 
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
-    return sorted((key for key in keys if key.kind in kinds), key=lambda key: (key.observer, key))
+    return sorted(
+        (key for key in keys if key.kind in kinds),
+        key=lambda key: (name_order(key.observer), key.kind, name_order(key.name), key),
+    )
 
 
 def node_name_of(name: str, state: ClusterState) -> str:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.sentences import as_sentence, sorted_names
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
@@ -521,4 +521,4 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
 def nodes_of(faults: Iterable[Fault]) -> tuple[str, ...]:
     """Return the members of the faults, sorted."""
-    return tuple(sorted({fault.node for fault in faults} - {""}))
+    return tuple(sorted_names({fault.node for fault in faults} - {""}))

@@ -4,6 +4,8 @@ from collections.abc import Iterable
 from itertools import cycle
 from typing import Final, Literal, NamedTuple
 
+from helios_desktop.core.model.sentences import sorted_names
+
 Stroke = Literal["solid", "dashed", "dotted"]
 
 
@@ -34,4 +36,4 @@ def member_colours(names: Iterable[str]) -> dict[str, MemberColour]:
     names: also the members that were removed, so that the others keep their colours
     """
     colours = cycle(MemberColour(dark, light, stroke) for stroke in _STROKES for dark, light in _COLOURS)
-    return dict(zip(sorted(set(names)), colours, strict=False))
+    return dict(zip(sorted_names(set(names)), colours, strict=False))

@@ -18,7 +18,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import name_order, plural, sorted_names
 from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
 
 _NS_PER_MS: Final = 1_000_000
@@ -478,7 +478,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
         """Ids of the other members, sorted; None if they are unknown."""
         if self.peers is None:
             return None
-        return tuple(sorted(peer if isinstance(peer, str) else peer.id for peer in self.peers))
+        return tuple(sorted_names(peer if isinstance(peer, str) else peer.id for peer in self.peers))
 
     @property
     def peer_details(self) -> tuple[StatusPeer, ...]:
@@ -564,7 +564,7 @@ class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
     def summary(self, _event_type: str) -> str:
         by_name = self.aggregated or {
             name: stats
-            for name, peer in sorted((self.peers or {}).items())
+            for name, peer in sorted((self.peers or {}).items(), key=lambda item: name_order(item[0]))
             if (stats := peer.append_entries or peer.aggregated) is not None
         }
         return "; ".join(f"{name} {stats.summary()}" for name, stats in by_name.items()) or "no latency reported"

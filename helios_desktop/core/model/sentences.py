@@ -1,14 +1,28 @@
 """Builds English sentences from phrases, names and counts."""
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import Final
 
 _MAX_NAMES: Final = 4
+_MAX_DIGITS: Final = 20
 
 
 def as_sentence(phrase: str, *names: str) -> str:
     """Return a phrase as a sentence. A name at its beginning keeps its first letter."""
     return (phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]) + "."
+
+
+@lru_cache(maxsize=1_024)
+def name_order(name: str) -> tuple[str, str]:
+    """Return the key that sorts names by the value of their numbers, so that `node10` comes after `node9`."""
+    return re.sub(r"[0-9]+", lambda number: number[0].zfill(_MAX_DIGITS), name), name
+
+
+def sorted_names(names: Iterable[str]) -> list[str]:
+    """Return names in the order of `name_order`."""
+    return sorted(names, key=name_order)
 
 
 def names_text(names: Sequence[str], conjunction: str = "and") -> str:

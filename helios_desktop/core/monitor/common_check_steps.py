@@ -16,7 +16,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.messages import Malformed, ServerError, Status
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
@@ -345,7 +345,7 @@ class MemberChecks:
         if report.members is None:
             text = f"{report.node} is a learner, and does not know the other members."
             return note(text, "Connect to a voting member.")
-        members = sorted(self._session.state.members)
+        members = sorted_names(self._session.state.members)
         text = f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}."
         return ok(f"{text} This check does not show whether the others are up." if len(members) > 1 else text)
 

@@ -8,7 +8,7 @@ from typing import Final
 from helios_desktop.core.cluster.health.data_comparison import ComparedData, comparisons
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.sentences import names_text, sorted_names
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import ComparingSession, DataPosition
 
@@ -90,7 +90,7 @@ async def compare_data(
         compared = comparisons(get_state()).get(number)
         if compared is None or compared.is_confirmed or not (compared.incomparable or len(compared.groups) > 1):
             break
-    reasons = dict.fromkeys(sorted(get_state().members), "not connected")
+    reasons = dict.fromkeys(sorted_names(get_state().members), "not connected")
     reasons |= dict.fromkeys(sessions, "its response is not a hash") | errors
     if compared is None:
         return ComparisonResult(None, reasons, tuple(differences.values()))

@@ -32,7 +32,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.report import Role, role_of
-from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
+from helios_desktop.core.model.sentences import as_sentence, members_text, names_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.core.sources.registry import SOURCES
@@ -241,11 +241,11 @@ class Context:
             until_ns = max(
                 min(_next(back_ns[row.observer], row.at_ns), _next(self._ends_ns, row.at_ns)) for row in group
             )
-            names = members_text(sorted({_name(row) for row in group}))
+            names = members_text(sorted_names({_name(row) for row in group}))
             row = replace(
                 first,
                 severity=Severity.WARNING,
-                nodes=tuple(sorted({node for row in group for node in row.nodes})),
+                nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
                 subject=one_line(f"Helios Desktop lost its connection to {names}{'' if first.rest else '.'}"),
             )
             yield replace(row, is_lasting=is_live) if until_ns == _NO_END else _with_end(row, until_ns)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import Zone, count_text, date_text, minute_text, time_text
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.timeline.row import Row, RowKind
 
 
@@ -35,7 +35,7 @@ def fold(rows: Iterable[Row], zone: Zone) -> list[Folded]:
 
 def _summary(rows: tuple[Row, ...], zone: Zone) -> Row:
     oldest, newest = sorted((rows[0], rows[-1]), key=lambda row: row.position)
-    nodes, since = sorted({node for row in rows for node in row.nodes}), f"since {time_text(oldest.at_ns, zone)}"
+    nodes, since = sorted_names({node for row in rows for node in row.nodes}), f"since {time_text(oldest.at_ns, zone)}"
     row = replace(newest, key=f"folded {oldest.key}", nodes=tuple(nodes))
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {since}" if nodes else since

@@ -10,7 +10,7 @@ from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.sentences import as_sentence, members_text, name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
 from helios_desktop.core.monitor.connection_check import check_plan
@@ -211,7 +211,9 @@ def _ready(check: ClusterCheck) -> CheckSummary:
 
 def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
     versions = responding_members(state)
-    for member in sorted(state.health.members.values(), key=lambda member: (member.role is not Role.LEADER, member.id)):
+    for member in sorted(
+        state.health.members.values(), key=lambda member: (member.role is not Role.LEADER, name_order(member.id))
+    ):
         version = versions.get(member.id, "")
         mark = Outcome.FAILED if member.is_lost else member.role
         text = member.label or (member.reachability if member.is_lost else member.role).capitalize()

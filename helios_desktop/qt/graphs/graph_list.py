@@ -274,10 +274,10 @@ class _GraphDelegate(QStyledItemDelegate):
         left, right, px = QPointF(MARGIN, middle), QPointF(listed.width() - MARGIN, middle), measures.body
         painter.save()
         if overview is None:
-            draw_text(painter, left, row.title, theme.text, px, SEMIBOLD)
+            end = draw_text(painter, left, row.title, theme.text, px, SEMIBOLD)
             if row.hint == TURNED_OFF:
                 self._draw_link(painter, right, px)
-            else:
+            elif end + ICON_PX + measure_text(row.hint, px) <= right.x():
                 draw_text_before(painter, right, row.hint, theme.text_tertiary, px)
         else:
             if option.state & QStyle.StateFlag.State_MouseOver:

@@ -28,6 +28,7 @@ from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, 
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.legend import Look
@@ -112,7 +113,7 @@ class Lanes:
         self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
         names = {name for period in periods for name in _nodes_of(period, scale)}
-        self.lanes = [_lane(name, periods, health) for name in sorted(names)]
+        self.lanes = [_lane(name, periods, health) for name in sorted_names(names)]
 
     def paint(self, painter: QPainter, look: Look, lane: Lane | None, *, is_past: bool) -> None:
         """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""

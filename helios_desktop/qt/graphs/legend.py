@@ -12,6 +12,7 @@ from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle, split_unit
 from helios_desktop.core.model.member_colours import MemberColour
+from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.graphs.painting import (
     draw_text,
@@ -61,7 +62,7 @@ class Legend:
             graph.all_lines, key=lambda line: (line.line.name != graph.isolated, line.has_ended, -line.last[1])
         )
         max_names = int(area.height() // self._step + 1) if has_names else 0
-        lines = sorted(lines[:max_names], key=lambda line: line.line.name)
+        lines = sorted(lines[:max_names], key=lambda line: name_order(line.line.name))
         wanted = [area.top()] * len(lines)  # a name can be clicked, so it must not change places with another
         if len(lines) == 1 or any(line.line.key.is_bound for line in lines):  # these never cross
             lines.sort(key=lambda line: -line.last[1])

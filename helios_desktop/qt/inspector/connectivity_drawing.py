@@ -9,6 +9,7 @@ from PySide6.QtGui import QImage, QPainter, QPen
 
 from helios_desktop.core.cluster.health.connectivity import PeerLink
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme, ui_font
@@ -25,7 +26,7 @@ def draw_connectivity(
 ) -> QImage | None:
     """Return the drawing, `width` device-independent pixels wide; None if there are too few or too many members."""
     members = health.members
-    nodes = sorted(members)
+    nodes = sorted_names(members)
     if not 2 <= len(nodes) <= MAX_NODES:
         return None
     positions = _positions(nodes, width)

@@ -30,7 +30,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import name_order, plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
@@ -138,7 +138,7 @@ class NodeDetails(DetailsPage):
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
         gateways = observers_by_node(state.observers.values(), connected_only=True)
         links = {link.source: link for link in find_links(state) if link.target == node.id}
-        for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, item[0])):
+        for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, name_order(item[0]))):
             if name == node.id:
                 at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)

@@ -8,7 +8,7 @@ from typing import Final
 
 from PySide6.QtGui import QColor
 
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.measures import MARGIN, scaled
 
 SPACE: Final = 4
 """The unit of all distances, in device-independent pixels."""
@@ -26,7 +26,10 @@ MONO: Final = 12
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
-QSplitter::handle:hover, QSplitter::handle:pressed { background: ${mark}; }
+QSplitter[kind="panes"]::handle { background: ${mark}; border: solid ${background}; }
+QSplitter[kind="panes"]::handle:vertical { border-width: 2px ${margin}px; }
+QSplitter[kind="panes"]::handle:horizontal { border-width: 0 2px; }
+QSplitter::handle:hover, QSplitter[kind="panes"]::handle:hover { background: ${accent}; }
 QDialog, QMessageBox { background: ${dialog}; }
 QToolTip { background: ${dialog_button}; color: ${text}; border: 1px solid ${mark}; padding: ${space}px; }
 QMenuBar { background: ${background}; color: ${text_secondary}; padding: 1px ${gap}px; }
@@ -174,4 +177,4 @@ def style_sheet(name: str, **colours: QColor) -> str:
         for role, colour in colours.items()
     }
     sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE), "docs": scaled(SMALL)}
-    return _SHEET.substitute(names, name=name, **sizes)
+    return _SHEET.substitute(names, name=name, margin=MARGIN, **sizes)

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.sentences import names_text, sorted_names
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
@@ -214,7 +214,7 @@ class Banner(QFrame):
         only = next(
             (observer for observer in active_observers(view.state) if observer.node and not observer.is_simulated), None
         )
-        others = sorted(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
+        others = sorted_names(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False
         if only.capabilities.lists_servers:

@@ -28,7 +28,11 @@ _ONE_LINE_PX: Final = 200
 """The minimum widths of a tile, at the smallest font size."""
 _MAX_ROWS: Final = 2
 """With more rows than this, tiles have one line, and their values are in the tooltip."""
+_MANY_NODES: Final = 7
+_TALL_WINDOW_PX: Final = 900
+"""In a lower window, so many nodes get one row of full tiles at most: their lanes and faults need the height."""
 _MAX_VALUES: Final = 4
+_VALUES_IN_TITLE: Final = 2
 
 
 class NodeTiles(QWidget):
@@ -59,16 +63,17 @@ class NodeTiles(QWidget):
             for node in before.keys() - self.tiles.keys():
                 before[node].hide()
                 before[node].deleteLater()
-            self._place()
+            self.place()
         for tile in tiles:
             self.tiles[tile.node].show_tile(tile)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the width between the nodes."""
         super().resizeEvent(event)
-        self._place()
+        self.place()
 
-    def _place(self) -> None:
+    def place(self) -> None:
+        """Arrange the tiles for the size of the window."""
         measures, count = measures_for(self.window().width()), max(1, len(self.tiles))
         room = self.width() - 2 * (MARGIN - OUTDENT) + _GAP
 
@@ -77,7 +82,8 @@ class NodeTiles(QWidget):
 
         rows = rows_for(_WITH_VALUES_PX)
         height = measures.node if rows == 1 else round(measures.node * 0.82)
-        if rows > _MAX_ROWS:
+        is_crowded = count >= _MANY_NODES and self.window().height() < scaled(_TALL_WINDOW_PX)
+        if rows > (1 if is_crowded else _MAX_ROWS):
             rows, height = rows_for(_ONE_LINE_PX), measures.button
         columns, step = -(-count // rows), height + _GAP // 2
         for number, tile in enumerate(self.tiles.values()):
@@ -161,9 +167,16 @@ class NodeTile(RowButton):
         px = fitting_size(tile.state, room - tile.is_lost * measure_text(tile.cause, measures.axis), px, measures.body)
         self._state.display(tile.state, quiet, px)
         room -= measure_text(tile.state, px)
-        note = tile.cause if tile.is_lost else "" if tile.cause else tile.note
+        note = tile.cause if tile.is_lost else "" if tile.cause else tile.note or self._values_in_title(measures)
         px = fitting_size(note, room, measures.body, measures.axis)
         self._note.display(note if measure_text(note, px) <= room else "", faint, px)
+
+    def _values_in_title(self, measures: Measures) -> str:
+        """Return the first values if the tile has one line, such as "Term 2 · Lag 0"."""
+        values = self.tile.values[:_VALUES_IN_TITLE] if self.height() <= measures.button else ()
+        return SEPARATOR.join(
+            f"{value.label} {value.text}" for value in values if not value.is_old and not value.is_off
+        )
 
     def _show_values(self, measures: Measures, values: tuple[TileValue, ...], ink: QColor, faint: QColor) -> None:
         for number, (column, _label, _text) in enumerate(self._values):

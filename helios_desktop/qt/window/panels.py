@@ -34,10 +34,17 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_desktop.qt.wording.connection_text import connection_summary
 
-_HANDLE_PX: Final = 4
+_HANDLE_PX: Final = 5
+"""A line of one pixel, and its borders from the style sheet."""
 _MIN_PANE_PX: Final = 90
 _SPLIT: Final = "splitter"
 """The group of settings with the graphs' share of the splitter, by its orientation."""
+
+
+def _splitter() -> QSplitter:
+    splitter = QSplitter(Qt.Orientation.Vertical, handleWidth=1, childrenCollapsible=False)
+    splitter.setProperty("kind", "panes")
+    return splitter
 
 
 class Panels(QWidget):
@@ -69,7 +76,7 @@ class Panels(QWidget):
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view, settings, self._main)
-        self.splitter = QSplitter(handleWidth=_HANDLE_PX, childrenCollapsible=False)
+        self.splitter = _splitter()
         self._graphs_pane, self._lists_pane = QWidget(), QWidget()
         self._column, self._lists = QVBoxLayout(self._main), QHBoxLayout(self._lists_pane)
         self._is_wide: bool | None = None
@@ -166,6 +173,7 @@ class Panels(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
         super().resizeEvent(event)
+        self.nodes.place()
         self._share_height()
 
     @property
@@ -277,7 +285,7 @@ class Panels(QWidget):
         graphs.addWidget(self.charts)
         graphs.addStretch()
         self._lists.setContentsMargins(0, 0, 0, 0)
-        rows = QSplitter(Qt.Orientation.Vertical, handleWidth=_HANDLE_PX, childrenCollapsible=False)
+        rows = _splitter()
         rows.addWidget(self.timeline)
         rows.addWidget(self.warnings)
         self._lists.addWidget(rows, 3)

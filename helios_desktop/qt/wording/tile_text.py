@@ -18,6 +18,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth, Reachability
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -86,7 +87,7 @@ class Tile(NamedTuple):
 
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
     """Return a tile per member, in the order of their names."""
-    members = [health.members.get(name) or MemberHealth(name) for name in sorted(state.nodes)]
+    members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
     tiles = [_with_finding(_tile(member, state, health, now_ns, times), member, health) for member in members]
     names = short_names(state.members)
     return [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]

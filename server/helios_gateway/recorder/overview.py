@@ -18,6 +18,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import age_text, time_text
 from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.tasks import Tasks
@@ -75,7 +76,7 @@ class Overview:
         """
         rows, is_reading = self.rows()
         health = assess(state, now_ns)
-        members = sorted(health.members.values(), key=lambda member: member.id)
+        members = sorted(health.members.values(), key=lambda member: name_order(member.id))
         lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
         past = [row for row in rows if row.incident.key not in lasting][: MAX_INCIDENTS - len(current)]

@@ -4,9 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QAbstractItemView, QApplication
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
@@ -19,10 +20,14 @@ from helios_desktop.qt.window.layout import (
     share_height,
 )
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
+from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
-from tests.tools.gallery.states import STATES
+from tests.tools.gallery.states import NINE, STATES, State
+
+pytestmark = pytest.mark.usefixtures("qapp")  # the measures follow the application's font
 
 
 @given(st.integers(0, 2_000), st.integers(0, 6), st.sampled_from([1_280, 1_920, 2_560]))
@@ -54,6 +59,35 @@ def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
 async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
     async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
         assert len(stage.window.panels.nodes.tiles) == 9
+
+
+@pytest.mark.parametrize("then", ["", "hold", "replay"])
+async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, then: str) -> None:
+    async def seven(recorder: Recorder) -> GalleryCluster:
+        cluster = await elected(*NINE[:7], recorder=recorder)
+        await cluster.fault(Stop(cluster.leader))
+        await cluster.run(20)
+        return cluster
+
+    async with staged(qapp, State("7 nodes", seven, then=then), DARK, (1_280, 800)) as stage:
+        panels = stage.window.panels
+        rows = await stage.find(QAbstractItemView, panels.timeline)
+        assert rows.viewport().height() >= 6 * measures_for(1_280).row
+        assert len(panels.charts.graphs) == 2
+
+
+async def test_splitter_can_be_seen(qapp: QApplication) -> None:
+    async with staged(qapp, STATES["live"], DARK) as stage:
+        handle = stage.window.panels.splitter.handle(1).grab().toImage()
+        assert handle.pixelColor(handle.rect().center()) == DARK.mark
+
+
+async def test_node10_comes_after_node9(qapp: QApplication) -> None:
+    names = [f"node{number}" for number in range(8, 13)]
+    async with staged(qapp, State("node10", lambda recorder: elected(*names, recorder=recorder)), DARK) as stage:
+        panels = stage.window.panels
+        tiles = sorted(panels.nodes.tiles.values(), key=lambda tile: (tile.y(), tile.x()))
+        assert [tile.tile.node for tile in tiles] == names
 
 
 async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.report import DataHash, Sourced
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.sentences import names_text, sorted_names
 
 
 class ComparedData(NamedTuple):
@@ -32,7 +32,7 @@ class ComparedData(NamedTuple):
         """The result as a sentence, if there are `groups`."""
         largest, *others = self.groups
         revision = self.revision
-        names = names_text(sorted(chain.from_iterable(self.groups)))
+        names = names_text(sorted_names(chain.from_iterable(self.groups)))
         if not others:
             return f"The data of {names} is the same at revision {revision}."
         if not self.is_confirmed:

@@ -12,6 +12,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import ListedMember, Role
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
@@ -117,7 +118,7 @@ def _renamed(listed: Members, names: Mapping[str, str]) -> Members:
 
 
 def _with_members(state: ClusterState, members: Members) -> ClusterState:
-    return replace(state, members=dict(sorted(members.items())))
+    return replace(state, members={node: members[node] for node in sorted_names(members)})
 
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:

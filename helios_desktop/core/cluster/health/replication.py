@@ -68,7 +68,7 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
     observer = observers_by_node(state.observers.values(), connected_only=True).get(leader)
     status = None if observer is None or observer.freshness.is_stale else observer.report.status
     links = []
-    for target, member in sorted(state.health.members.items()):
+    for target, member in state.health.members.items():
         if target == leader:
             continue
         node = state.nodes[target]

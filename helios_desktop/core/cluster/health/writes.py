@@ -28,6 +28,7 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Measurement, MemberStatus, Role, Sourced
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 _JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
@@ -341,7 +342,7 @@ def _judge_stall(
         return replace(stopped, text="Writes are refused.", is_refused=True)
     if _can_succeed(evidence):
         # A status also waits for a slow disk, so the completed syncs are the only sign of progress.
-        slow = tuple(node for node in sorted(evidence.voters) if _has_slow_syncs(evidence, node))
+        slow = tuple(node for node in sorted_names(evidence.voters) if _has_slow_syncs(evidence, node))
         if slow and evidence.lacks_quorum_without(len(slow)):
             return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=slow)
         if _have_few_begun_to_wait(evidence):

@@ -22,7 +22,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.address import WILDCARD_HOSTS
 from helios_desktop.core.sources.net.failures import explain
@@ -281,7 +281,9 @@ def _connection_steps(state: ClusterState) -> Iterator[Step]:
             servers.setdefault(step, []).append(observer.name)
     for step, names in servers.items():
         yield Step(step, ", ".join(names))
-    missing = sorted(state.members.keys() - observers_by_node(state.observers.values(), connected_only=True).keys())
+    missing = sorted_names(
+        state.members.keys() - observers_by_node(state.observers.values(), connected_only=True).keys()
+    )
     if missing and state.health.leader is None:
         if state.lists_servers:
             yield Step(f"Add the addresses of {members_text(missing)} to this connection.")

@@ -29,7 +29,7 @@ from helios_desktop.core.model.incident import (
     nodes_of,
 )
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
-from helios_desktop.core.model.sentences import as_sentence, members_text, plural
+from helios_desktop.core.model.sentences import as_sentence, members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 MIN_RANGE_NS: Final = 60 * NS
@@ -388,7 +388,7 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
     for first, *others in alike.values():
         at_ns = first.at_ns if first.message is None else first.message.received_ns
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
-        if names := sorted({clue.node for clue in others} - {first.node, ""}):
+        if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
             is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
             when = "" if is_together else ", at another time"
             more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()

@@ -18,7 +18,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
 from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
-from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.sentences import as_sentence, members_text, sorted_names
 
 HEALTH: Final = "health"
 """The topic of all incidents that are not about a standing condition."""
@@ -223,7 +223,7 @@ class Rule:
                 times_ns = [finding.since_ns for finding in (first, found) if finding.since_ns is not None]
                 merged[found.level, found.is_probable] = replace(
                     first,
-                    nodes=tuple(sorted({*first.nodes, *found.nodes})),
+                    nodes=tuple(sorted_names({*first.nodes, *found.nodes})),
                     since_ns=min(times_ns, default=None),
                     text=first.text if found.text in first.text else f"{first.text} {found.text}",
                     clues=first.clues + found.clues,

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.sentences import members_text, names_text
+from helios_desktop.core.model.sentences import members_text, names_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
 from helios_desktop.core.sources.etcd.responses import MemberList, hexadecimal, parse, sender_of
@@ -147,7 +147,7 @@ def _contents(machines: Sequence[_Machine], listed: MemberList, since_ns: int, u
         remarks.append(f"The log goes back only {names_text(short)}.")
     if missing:
         remarks.append(
-            f"No log of {members_text(sorted(missing))} was found for this time. "
+            f"No log of {members_text(sorted_names(missing))} was found for this time. "
             "Each one needs root on its machine: use ssh:// with a user who has sudo."
         )
     known = {hexadecimal(member_id): name for member_id, name in names.items()}

@@ -8,14 +8,14 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if facts.writes.is_blocked_here:
         evidence = facts.evidence
         blocked = facts.writes.blocked
-        others = sorted(evidence.voters - blocked.keys())
+        others = sorted_names(evidence.voters - blocked.keys())
         is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
         yield Finding(
             text=f"Writes are stopped, unless {members_text(others)} are still running and have a quorum that the "

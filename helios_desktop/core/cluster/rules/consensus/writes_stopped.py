@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -13,7 +13,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
         leader, blocked = facts.leadership.leader or "", verdict.blocked
         node = leader if leader in blocked else min(blocked, default="")
-        alike = sorted(other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader))
+        alike = sorted_names(
+            other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader)
+        )
         text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
         text += f" The same goes for {members_text(alike)}." if alike else ""
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)

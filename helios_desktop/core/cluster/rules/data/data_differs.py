@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.rules.metrics import find_alarm
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import plural, sorted_names
 
 _CONFIRMATIONS: Final = 3
 """Our choice, without false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
@@ -30,7 +30,7 @@ def _by_hashes(facts: Facts) -> Finding | None:
     if compared is None:
         return None
     largest, *others = compared.groups
-    minority = sorted(node for group in others for node in group if node in facts.members)
+    minority = sorted_names(node for group in others for node in group if node in facts.members)
     return Finding(
         nodes=tuple(minority) if len(largest) > len(others[0]) else (),
         text=compared.text,

@@ -6,12 +6,12 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import FAILED_CLUE, Clue
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if facts.writes.writes is Writes.SLOW:
-        nodes = tuple(sorted(facts.writes.troubled))
+        nodes = tuple(sorted_names(facts.writes.troubled))
         text = f"The writes of clients wait or fail on {members_text(nodes)}."
         clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
         if any(measurement.failed for node in nodes for measurement in facts.evidence.measurements(node)[-1:]):

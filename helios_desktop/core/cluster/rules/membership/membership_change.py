@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
 from helios_desktop.core.model.timestamps import NS
 
@@ -29,7 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     marks = [_mark(facts, change, number) for found in by_kind for number, change in enumerate(found)]
     phrases = []
     for kind, alike in groupby(sorted(chain(*by_kind), key=lambda change: change.at_ns), lambda change: change.kind):
-        names = sorted({change.node for change in alike})
+        names = sorted_names({change.node for change in alike})
         are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
         role = " as a learner" if len(names) == 1 else " as learners"
         phrases.append(f"{members_text(names)} {kind}{role if are_learners else ''}")

@@ -20,6 +20,7 @@ from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 _LONG_MS: Final = 150  # as in etcd's own alert rules
@@ -65,7 +66,7 @@ def _slow_probes(facts: Facts) -> Iterator[Finding]:
         ms, usual_ms = min(there.value.ms, back.value.ms), min(there.value.usual_ms, back.value.usual_ms)
         if ms >= min(BEYOND_DISTANCE_MS, _TIMES_USUAL * usual_ms):
             bad[ends] = _slow_link(*ends, ms, there.observation)
-    common = tuple(node for node in sorted(facts.members) if all(node in ends for ends in bad))
+    common = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in bad))
     # Followers send each other nothing until there is an election.
     level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in bad) else Health.HEALTHY
     return (replace(finding, nodes=common, level=level, lingers_ns=_PROBE_NS // 2) for finding in bad.values())
