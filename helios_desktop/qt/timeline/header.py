@@ -12,9 +12,9 @@ from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWid
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES
-from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton

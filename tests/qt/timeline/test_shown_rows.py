@@ -24,9 +24,9 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
 from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline import row_delegate
 from helios_desktop.qt.timeline.change_search import READ_AT_ONCE, ChangeSearch
-from helios_desktop.qt.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.widgets.writing_dialog import default_path
