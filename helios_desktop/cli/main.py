@@ -25,7 +25,7 @@ from helios_desktop.core.system.version import PROGRAM
 COMMANDS: Final = {
     "check": "Test the connection to a cluster.",
     "doctor": "Check this machine.",
-    "export": "Export events to a file.",
+    "export": "Export the timeline to a file.",
     "fetch": "Download history from a recorder.",
     "incidents": "Print incidents with their causes.",
     "info": "Show what a recording contains.",

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from PySide6.QtCore import QObject, Signal
+from PySide6.QtCore import QObject, QSettings, Signal
 
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -33,6 +33,7 @@ class ViewContext(QObject):
 
     navigator:    changes what is shown
     theme, times: the colours and the time format
+    settings:     those of the window, which remember choices; None if nothing is remembered
     """
 
     source_changed = Signal()
@@ -52,8 +53,9 @@ class ViewContext(QObject):
     story_changed = Signal()
     """`story` has changed, as it does each second while the incident lasts."""
 
-    def __init__(self, theme: Theme, times: TimeStyle) -> None:
+    def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
+        self.settings = settings
         self.theme = theme
         self.times = times
         self.navigator = Navigator()

@@ -29,7 +29,7 @@ from helios_desktop.cli.commands.trim import TrimOptions
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.timestamps import NS

@@ -22,7 +22,7 @@ from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, extent_of, resolve_range
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader

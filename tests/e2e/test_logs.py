@@ -100,7 +100,7 @@ def test_log_is_not_replaced_by_the_new_file(shell: Shell, logs: list[str]) -> N
 
 def test_export_of_logs_leaves_nothing_out(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     errors = shell.run("export", *logs, "--out", str(tmp_path / "events.csv")).stderr
-    assert " events in " in errors
+    assert " rows in " in errors
     assert "left out" not in errors
 
 

@@ -90,7 +90,7 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
     assert all(row["time"].endswith(("+01:00", "+02:00")) for row in rows)
-    assert f"{len(rows)} events in {path}" in done.stderr
+    assert f"{len(rows)} rows in {path}" in done.stderr
 
 
 def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, own_gateway: str) -> None:

@@ -18,6 +18,7 @@ from PySide6.QtWidgets import (
     QMainWindow,
     QMenu,
     QMenuBar,
+    QMessageBox,
     QRadioButton,
     QScrollArea,
     QTextBrowser,
@@ -160,3 +161,9 @@ def pick_file(dialog: QFileDialog, path: Path) -> None:
     if (suggestions := QApplication.activePopupWidget()) is not None:
         suggestions.hide()
     QTest.keyClick(field, Qt.Key.Key_Return)
+
+
+def answer(parent: QWidget, text: str) -> None:
+    """Click a button of the message box that a widget has opened."""
+    (box,) = (found for found in parent.findChildren(QMessageBox) if found.isVisible())
+    click(next(button for button in box.buttons() if button.text().replace("&", "") == text))

@@ -1,4 +1,4 @@
-"""`helios-desktop export`: saves the events of a recording or a live cluster in a file."""
+"""`helios-desktop export`: saves the timeline of a recording or a live cluster in a file."""
 
 import sys
 import tempfile
@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol, TextIO, TypeVar
 
 import click
+from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
@@ -22,16 +23,19 @@ from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import Exported, ExportRequest, Format, write_export
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource
+from helios_desktop.core.export.events_file import Exported, ExportRequest, write_export
+from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.model.event_filter import EventFilter, PatternError, without_periodic
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
 Result_co = TypeVar("Result_co", covariant=True)
@@ -56,6 +60,7 @@ class ExportOptions:
     types: which types of events to write; None means all
     zone:  the time zone; None means local time
     has_periodic: `export` includes periodic messages. It does anyway if `types` names them, and as raw frames
+    kinds, typed: what the chips and the filter of the timeline would select
     """
 
     path: Path
@@ -64,6 +69,8 @@ class ExportOptions:
     zone: tzinfo | None = None
     bounds: TimeRange = WHOLE_RECORDING
     has_periodic: bool = False
+    kinds: frozenset[RowKind] = frozenset()
+    typed: EventFilter = EVERYTHING
 
 
 export_options: Final = shared.combined(
@@ -77,14 +84,36 @@ export_options: Final = shared.combined(
 )
 
 
+def _read_kinds(_context: click.Context, _option: click.Parameter, names: tuple[str, ...]) -> frozenset[RowKind]:
+    return ALL_KINDS if "all" in names else frozenset(map(RowKind, names))
+
+
+def _read_filter(_context: click.Context, _option: click.Parameter, text: str | None) -> EventFilter:
+    try:
+        return parse_filter(text or "")
+    except (FilterTextError, PatternError) as error:
+        raise click.BadParameter(str(error)) from None
+
+
 @shared.command("export")
 @click.option(
     "--format",
     "file_format",
-    type=click.Choice([kind.value for kind in Format]),
-    help="events (JSON Lines), csv, md (a Markdown table), log (plain lines, as the Go client logs them), or frames "
-    "(the received messages, unchanged, including periodic ones). "
-    "By default csv, md or log if the file name ends so, otherwise events.",
+    type=click.Choice(list(FORMATS)),
+    help=", ".join(f"{name} ({known.suffix}: {known.description})" for name, known in FORMATS.items())
+    + f". By default the suffix of the file chooses it, otherwise it is {Format.EVENTS}.",
+)
+@click.option(
+    "--kind",
+    "kinds",
+    multiple=True,
+    metavar="KIND",
+    type=click.Choice([*(kind.value for kind in RowKind), "all"]),
+    callback=_read_kinds,
+    help=f"Only rows of this kind; can be repeated: {', '.join(RowKind)} or all. Default: all but periodic and steps.",
+)
+@click.option(
+    "--text", "typed", metavar="TEXT", callback=_read_filter, help="Only rows that the timeline's filter finds with it."
 )
 @shared.periodic
 @export_options
@@ -92,12 +121,12 @@ export_options: Final = shared.combined(
 async def command(
     *, source: GivenSource, file_format: str | None, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
-    """Export the events of a recording or a cluster to a file."""
+    """Export the timeline of a recording or a cluster to a file."""
     values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
     options = ExportOptions(bounds=TimeRange(since, until), **values)
-    by_name = next((kind for kind in Format if kind.suffix == options.path.suffix.lower()), Format.EVENTS)
+    chosen = FORMATS[file_format] if file_format else format_of(options.path, Format.EVENTS)
     async with open_source(source, options) as opened:
-        return await export(opened, options, Format(file_format or by_name), now_ns=make_clock(), err=sys.stderr)
+        return await export(opened, options, chosen, now_ns=make_clock(), err=sys.stderr)
 
 
 def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
@@ -113,22 +142,26 @@ def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncCon
 async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
-    """Save the events of `source` in a file, as `write_file` does. Returns the exit code."""
-    hides_periodic = file_format.has_events and options.types is None and not options.has_periodic
+    """Save the rows of `source` in a file, as `write_file` does. Returns the exit code."""
+    typed = replace(options.typed, types=options.types or options.typed.types)
+    is_default = file_format.has_rows and not options.kinds and typed.types is None
+    kinds = options.kinds
+    if options.has_periodic and (kinds or is_default):
+        kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
     def write(
         recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
     ) -> Exported:
-        events = without_periodic(events) if hides_periodic else events
-        request = ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete)
+        chosen = replace(typed, since_ns=events.since_ns or typed.since_ns, until_ns=events.until_ns or typed.until_ns)
+        request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=is_complete)
         return write_export(options.path, EventSource(recording), request, progress=progress, is_cancelled=is_cancelled)
 
     exported, code = await write_file(source, options, write, err)
     if exported.warning:
         print_message(err, exported.warning)
-    if hides_periodic:
+    if is_default and not options.has_periodic:
         print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
-    noun = "event" if file_format.has_events else "record"
+    noun = "row" if file_format.has_rows else "record"
     print_message(err, f"{plural(exported.count, noun)} in {options.path}")
     return code
 

@@ -21,8 +21,9 @@ from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
-from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.export.event_source import EVERYTHING
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES, Severity
@@ -200,10 +201,11 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
 def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool) -> Generator[list[str]]:
     """Yield the lines in blocks. Raises `RecordingError` and `CommandError`."""
     times = resolve_range(path, options.bounds, None)
-    with EventSource(path).open(replace(options.events, since_ns=times.since_ns, until_ns=times.until_ns)) as reader:
+    with opened(path) as reader, reader.snapshot():
+        search = Search(reader, replace(options.events, since_ns=times.since_ns, until_ns=times.until_ns))
         if options.is_raw:
             # Without a filter, messages without any event are written as well.
-            blocks = reader.observations() if options.events == EVERYTHING else _observations_of_events(reader)
+            blocks = search.observations() if options.events == EVERYTHING else _observations_of_events(search)
             for observations in blocks:
                 yield [
                     raw_line(observation, is_terminal=out.isatty())
@@ -212,10 +214,10 @@ def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool)
                 ]
         else:
             format_line = line_formatter(out, as_json=options.as_json, colour=colour)
-            for events in reader.events():
+            for events in search.events():
                 yield [format_line(event) for event in events]
 
 
-def _observations_of_events(reader: SourceReader) -> Iterator[list[Observation]]:
-    for events in reader.events():
+def _observations_of_events(search: Search) -> Iterator[list[Observation]]:
+    for events in search.events():
         yield [event.observation for event in events if not event.is_derived]

@@ -9,9 +9,11 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.export.event_json import event_data
-from helios_desktop.core.export.timeline_row import TimelineRow
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.export.event_json import event_data, is_derived, row_data
+from helios_desktop.core.model.change_text import subject_of
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import moment, plain_numbers
+from helios_desktop.core.timeline.row import Row
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """The start of a CSV file. Without it, Excel does not read UTF-8."""
@@ -51,14 +53,19 @@ def csv_header() -> str:
     return table_line(CSV_COLUMNS)
 
 
-def csv_line(row: TimelineRow, zone: tzinfo | None) -> str:
+def table_cells(row: Row, event: Event | None, zone: tzinfo | None) -> tuple[str, str, str, str, str]:
+    """Return the time by our clock, the severity, whom the row is about, its sentence and its duration."""
+    server = "" if event is None or event.is_derived else subject_of(event, {})
+    time, about = moment(row.at_ns, zone).isoformat(" ", "milliseconds"), ", ".join(row.nodes) or server or "cluster"
+    return time, row.severity.name.lower(), about, plain_numbers(row.text), plain_numbers(row.duration)
+
+
+def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     """Return the cells of `CSV_COLUMNS` as a line. A `zone` of None is local time."""
-    texts = row.subject, row.type, plain_numbers(row.counted_text), plain_numbers(row.duration), row.observer
-    details = "true", "", ""
-    if row.event is not None:
-        data, extra = event_data(row.event)
-        details = _as_json(row.event.is_derived), _as_json(data), _as_json(extra) if extra else ""
-    return table_line((row.time(zone), row.severity.name.lower(), *map(_as_text, texts), *details))
+    time, severity, about, text, duration = table_cells(row, event, zone)
+    data, extra = (row_data(row), {}) if event is None else event_data(event)
+    details = _as_json(is_derived(row, event)), _as_json(data), _as_json(extra) if extra else ""
+    return table_line((time, severity, *map(_as_text, (about, row.type, text, duration, row.observer)), *details))
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:

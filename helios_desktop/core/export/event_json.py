@@ -1,4 +1,4 @@
-"""One event as a JSON object: a line of `tail --json` and of the JSON Lines export (docs/reference/events.md).
+"""An event or a row as a JSON object: a line of `tail --json` and of the JSON Lines export (docs/reference/events.md).
 
 `data` has the documented keys, whichever API the gateway speaks, and null for what it did not report. `extra` has
 everything else that it sent, unchanged. Times are RFC 3339 in UTC, durations are in seconds.
@@ -9,14 +9,14 @@ from typing import Any, Final
 
 import msgspec
 
-from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
-from helios_desktop.core.model.timestamps import format_timestamp, timestamp_or_none
+from helios_desktop.core.model.timestamps import NS, format_timestamp, timestamp_or_none
 from helios_desktop.core.sources.registry import read_frame
+from helios_desktop.core.timeline.row import Row, event_row
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""
@@ -24,33 +24,65 @@ _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 _decode_json: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
 
+def json_line(value: object) -> str:
+    """Return the value as JSON with a newline."""
+    return msgspec.json.encode(value).decode() + "\n"
+
+
+def row_record(row: Row, event: Event | None) -> dict[str, object]:
+    """Return a row as a JSON object, with the keys of `event_record` and with `kind`.
+
+    `received_at` is when it happened or began. These keys are optional: `nodes`, if it is about several; `duration`,
+    as the window shows it; `duration_s`, how long it lasted at least; and `ongoing`, which is true if it was not over.
+    """
+    record = _record(row, event) | {"kind": row.kind.value}
+    optional = {"nodes": len(row.nodes) > 1 and row.nodes, "duration": plain_numbers(row.duration)}
+    record |= {key: value for key, value in (optional | {"ongoing": row.is_lasting}).items() if value}
+    return record if row.duration_ns is None else record | {"duration_s": row.duration_ns / NS}
+
+
 def event_record(event: Event) -> dict[str, object]:
     """Return the event as a JSON object. Scripts read its keys, so the changelog lists each change.
 
-    `timestamp` is the gateway's own text, or the time of receipt if it sent none. These keys are optional: `extra`, if
-    the gateway sent more than `data` has; `derived`, which is true if the event was inferred; `evidence`, the
-    observations that it was inferred from, oldest first; and with it `interval`, in which the event happened.
+    `timestamp` is the gateway's own text, or null if it sent none; all other times outside `data` and `extra` are by
+    our clock. These keys are optional: `extra`, if the gateway sent more than `data` has; `derived`, which is true if
+    the event was inferred; `evidence`, the observations that it was inferred from, oldest first; and with it
+    `interval`, in which the event happened.
     """
-    received_at = format_timestamp(event.at_ns)
-    data, extra = event_data(event)
+    return _record(event_row(0, event), event)
+
+
+def _record(row: Row, event: Event | None) -> dict[str, object]:
+    data, extra = (row_data(row), {}) if event is None else event_data(event)
     record: dict[str, object] = {
-        "type": event.type,
-        "severity": event.severity.name.lower(),
-        "node": event.node or None,
-        "timestamp": event.timestamp or received_at,
-        "received_at": received_at,
-        "reported_by": event.observer,
-        "summary": plain_numbers(row_of_event(event, {}).text),
+        "type": row.type,
+        "severity": row.severity.name.lower(),
+        "node": row.nodes[0] if len(row.nodes) == 1 else None,
+        "timestamp": (event and event.timestamp) or None,
+        "received_at": format_timestamp(row.at_ns),
+        "reported_by": row.observer,
+        "summary": plain_numbers(row.text),
         "data": data,
     }
     if extra:
         record["extra"] = extra
-    if event.is_derived:
+    if is_derived(row, event):
         record["derived"] = True
-    if event.evidence:
+    if event is not None and event.evidence:
         record["evidence"] = [evidence_record(observation) for observation in event.evidence]
-        record["interval"] = {"after": timestamp_or_none(event.after_ns), "until": received_at}
+        record["interval"] = {"after": timestamp_or_none(event.after_ns), "until": format_timestamp(event.at_ns)}
     return record
+
+
+def is_derived(row: Row, event: Event | None) -> bool:
+    """Return whether the row was inferred: no server sent it, and no user wrote it."""
+    return row.note is None if event is None else event.is_derived
+
+
+def row_data(row: Row) -> dict[str, object] | None:
+    """Return `data` of a row without an event: its outage or its fault."""
+    detail = row.outage or row.fault
+    return None if detail is None else detail.record()
 
 
 def event_data(event: Event) -> tuple[Any, dict[str, Any]]:

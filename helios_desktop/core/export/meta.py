@@ -9,7 +9,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.export.event_source import EVERYTHING, SourceReader
+from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.journal.manifest import MissingSpan, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
@@ -21,6 +21,7 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import format_timestamp, timestamp_or_none
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
+from helios_desktop.core.timeline.row import ALL_KINDS, Query
 
 _NS_PER_MS: Final = 1_000_000
 _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
@@ -33,19 +34,19 @@ class ExportMeta:
 
     cluster:        its name
     sources:        addresses of the gateways, without secrets
-    filter:         which events were selected; None for all
+    query:          which rows were selected; None for all
     gaps:           periods in which data from a gateway is missing
     unrecorded:     periods in which nothing, or not everything, was recorded
     notes:          bookmarks and notes
     quality:        `merged_quality` since the recording began
     dropped_events: number of older events that are no longer kept
-    is_complete:    False if the export ended before the requested time, or has only the newest matches
+    is_complete:    False if the export ended before the requested time
     """
 
     cluster: str
     sources: tuple[str, ...]
     exported_at_ns: int
-    filter: EventFilter | None = None
+    query: Query | None = None
     gaps: tuple[Gap, ...] = ()
     unrecorded: tuple[MissingSpan, ...] = ()
     notes: tuple[Note, ...] = ()
@@ -59,14 +60,14 @@ def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = 
 
     Raises `sqlite3.Error`. Call it in a thread, because it processes part of the recording.
     """
-    source, event_filter, reader = opened.source, opened.event_filter, opened.reader
-    present = [] if source.state is None else [source.state]
+    source, event_filter, reader = opened.source, opened.query.filter, opened.reader
+    present = [] if source.live is None else [source.live.state]
     states = present if reader is None else states_of(reader, event_filter, without_last=bool(present)) + present
     meta = ExportMeta(
         cluster=source.cluster,
         sources=source.addresses,
         exported_at_ns=exported_at_ns,
-        filter=None if event_filter == EVERYTHING else event_filter,
+        query=None if opened.query == Query(ALL_KINDS) else opened.query,
         gaps=tuple(
             gap
             for state in states
@@ -147,7 +148,7 @@ def meta_record(
         "source": meta.sources[0] if meta.sources else None,
         "sources": list(meta.sources),
         "range": {"from": timestamp_or_none(counted.first_ns), "to": timestamp_or_none(counted.last_ns)},
-        "filter": None if meta.filter is None else _filter_record(meta.filter),
+        "filter": None if meta.query is None else _filter_record(meta.query),
         total: counted.total,
         parts: dict(sorted(counted.by_type.items())),
         "older_events_dropped": meta.dropped_events,
@@ -178,9 +179,11 @@ def gap_warning(meta: ExportMeta, zone: Zone) -> str:
     return " ".join(sentences)
 
 
-def _filter_record(event_filter: EventFilter) -> dict[str, object]:
+def _filter_record(query: Query) -> dict[str, object]:
     """Return the filter as a JSON object. Null means that the filter has no such condition."""
+    event_filter = query.filter
     return {
+        "kinds": sorted(query.listed_kinds),
         "types": None if event_filter.types is None else sorted(event_filter.types),
         "hidden_types": sorted(event_filter.hidden_types),
         "text": event_filter.text,

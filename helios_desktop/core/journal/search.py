@@ -178,17 +178,6 @@ class Search:
         found = (seen for seq in sorted(numbers) if (seen := reader.observation(seq)) and seen.kind is not Kind.TICK)
         yield from _batches(found, attrgetter("text"))
 
-    def count_observations(self) -> Iterator[RecordingCounts]:
-        """Count what `observations` returns, like `count`."""
-        by_kind: Counter[str] = Counter()
-        first_ns = last_ns = None
-        yield RecordingCounts(by_kind, None, None)
-        for batch in self.observations():
-            by_kind.update(observation.kind.value for observation in batch)
-            if batch:
-                first_ns, last_ns = first_ns or batch[0].received_ns, batch[-1].received_ns
-            yield RecordingCounts(by_kind, first_ns, last_ns)
-
     def _matches(self) -> Iterator[list[StoredEvent]]:
         for batch in _batches(self._candidates(0, LAST, is_backwards=False), attrgetter("raw")):
             yield [stored for stored in batch if self._has_text(stored)]

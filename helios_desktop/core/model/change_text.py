@@ -206,4 +206,5 @@ def change_sentence(event: Event, subject: str | None = None) -> tuple[str, str]
     """Return `change_text` for a row of its own."""
     subject = subject_of(event, {}) if subject is None else subject
     what, more = change_text(event, subject)
-    return (what, more) if more else (as_sentence(what, subject), "")
+    peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""
+    return (what, more) if more else (as_sentence(what, subject, peer), "")

@@ -4,10 +4,9 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event, summary
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity, severity_of, types_by_synonym
+from helios_desktop.core.model.event_types import Severity, severity_of, types_by_synonym
 from helios_desktop.core.model.formatting import plain_numbers
 
 if TYPE_CHECKING:
@@ -182,10 +181,3 @@ def matches_event(matcher: TextMatcher, event: Event) -> bool:
     return matcher.is_empty or matcher.matches(
         visible_text(summary(event), event.type, event.node, event.observer), event.observation.text
     )
-
-
-def without_periodic(event_filter: EventFilter) -> EventFilter:
-    """Return the filter without periodic messages, unless it asks for certain types."""
-    if event_filter.types is not None:
-        return event_filter
-    return replace(event_filter, hidden_types=event_filter.hidden_types | PERIODIC_TYPES)

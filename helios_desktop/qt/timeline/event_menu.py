@@ -7,8 +7,7 @@ from functools import partial
 from msgspec.structs import replace
 from PySide6.QtWidgets import QMenu, QWidget
 
-from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.export.event_json import event_record, json_line
 from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter

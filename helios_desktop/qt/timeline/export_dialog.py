@@ -1,4 +1,4 @@
-"""The export dialog: which events, in which format, and the first rows of the file."""
+"""The export dialog: which rows, in which format, and the first rows of the file."""
 
 import asyncio
 import csv
@@ -7,37 +7,23 @@ from collections.abc import Coroutine, Sequence
 from datetime import UTC, tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
+from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import (
-    QButtonGroup,
-    QCheckBox,
-    QLayout,
-    QPlainTextEdit,
-    QPushButton,
-    QRadioButton,
-    QWidget,
-)
+from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, QPushButton, QRadioButton, QWidget
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, source_of
-from helios_desktop.core.export.events_file import (
-    Exported,
-    ExportRequest,
-    Format,
-    count_events,
-    first_lines,
-    write_export,
-)
-from helios_desktop.core.export.timeline_row import TimelineRow
-from helios_desktop.core.model.event_filter import EventFilter, without_periodic
-from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES
-from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
-from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.export.events_file import Exported, ExportRequest, count_rows, first_lines, write_export
+from helios_desktop.core.export.formats import FORMATS, Format, format_of
+from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
+from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import IsCancelled, Progress, in_thread, run_with_progress
+from helios_desktop.core.timeline.filter_text import filter_text
+from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
@@ -55,56 +41,48 @@ MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6
 _COLUMNS: Final = ("time", "node", "summary")
 """Columns of a table that the preview shows."""
-
-
-class ExportScope(NamedTuple):
-    """A choice of events, with its name. With `rows`, exactly these are exported, which may not be all matches."""
-
-    name: str
-    event_filter: EventFilter
-    rows: Sequence[TimelineRow] | None = None
-    is_complete: bool = True
+_MAX_FILTER_LENGTH: Final = 30
+_KIND_NAMES: Final = {RowKind.PERIODIC: "periodic messages", RowKind.OTHER: "other rows"}
+_FOLDER: Final = "export/folder"
+_FORMAT: Final = "export/format"
 
 
 class ExportDialog(WritingDialog):
-    """Exports from the journal, or from the recording that is replayed, including events that are not written yet."""
+    """Exports what a query selects of the shown cluster or recording, as it is when the dialog is created.
 
-    def __init__(
-        self,
-        source: ClusterSource,
-        view: ViewContext,
-        tasks: Tasks,
-        scopes: Sequence[ExportScope],
-        parent: QWidget | None = None,
-    ) -> None:
-        path = default_path(source, Format.CSV.suffix)
-        super().__init__("Export", path, self._write_chosen, tasks, parent)
-        self._source = source
+    Raises `ValueError` if the view shows neither.
+    """
+
+    def __init__(self, view: ViewContext, tasks: Tasks, query: Query, parent: QWidget | None = None) -> None:
+        if (shown := view.source) is None:
+            raise ValueError("there is nothing to export")
+        settings = view.settings
+        folder, name = (str(settings.value(key, "")) if settings else "" for key in (_FOLDER, _FORMAT))
+        file_format = FORMATS.get(name, Format.CSV)
+        super().__init__("Export", default_path(shown, file_format.suffix, folder), self._write_chosen, tasks, parent)
+        self._settings = settings
+        self._clicked = file_format  # for a name whose suffix stands for no format
+        self._source = source_of(view.live or shown)
         self._running: dict[str, asyncio.Task[None]] = {}
-        self._counts: dict[EventFilter, int] = {}
+        self._counts: dict[Query, int] = {}
         self._row_size = 0.0
-        self._scopes = tuple(scopes)
-        self.scopes = [QRadioButton(scope.name) for scope in scopes]
-        self.counts = [make_label(kind="faint") for _scope in scopes]
-        self.formats = Segments(
-            {
-                Format.CSV: "CSV",
-                Format.MARKDOWN: "Markdown",
-                Format.EVENTS: "JSON Lines",
-                Format.LOG: "Log",
-                Format.FRAMES: "Raw messages",
-            }
-        )
+        timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
+        self._queries = list(dict.fromkeys((query, timeless, Query(ALL_KINDS))))
+        self.scopes = [QRadioButton(_scope_text(one, view).replace("&", "&&")) for one in self._queries]
+        self.counts = [make_label(kind="faint") for _query in self._queries]
+        self.formats = Segments({name: known.label for name, known in FORMATS.items()})
+        self.formats.show_value(file_format)
+        self.format_note = make_label(kind="faint")
         self.is_utc = QCheckBox("Times in UTC")
-        self.has_periodic = QCheckBox("Include periodic messages")
-        self.periodic_note = make_label(kind="faint")
         self.preview = QPlainTextEdit()
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
         self.copy = QPushButton("Copy")
         self.written.connect(view.file_written)
+        self.written.connect(self._remember)
         self._build(view)
         self._changed()
+        self._run("count", self._count())
 
     def done(self, result: int) -> None:
         """Cancel what is being counted and read."""
@@ -113,24 +91,36 @@ class ExportDialog(WritingDialog):
         super().done(result)
 
     @property
-    def scope(self) -> ExportScope:
-        """The selected events."""
-        scope = next(scope for scope, button in zip(self._scopes, self.scopes, strict=True) if button.isChecked())
-        return scope._replace(event_filter=self._filter_of(scope))
-
-    def _filter_of(self, scope: ExportScope) -> EventFilter:
-        is_whole = scope.rows is not None or self.has_periodic.isChecked() or not self.format.has_events
-        return scope.event_filter if is_whole else without_periodic(scope.event_filter)
+    def query(self) -> Query:
+        """The selected rows."""
+        return next(query for query, button in zip(self._queries, self.scopes, strict=True) if button.isChecked())
 
     @property
     def format(self) -> Format:
         """The selected format."""
-        return Format(self.formats.value)
+        return FORMATS[self.formats.value]
 
     @property
     def zone(self) -> tzinfo | None:
         """The time zone of the file; None for local time."""
         return UTC if self.is_utc.isChecked() else None
+
+    def _format_chosen(self) -> None:
+        """Change the suffix if it is that of another format. Any other name stays as it was typed."""
+        name, self._clicked = self.path.text().strip(), self.format
+        if (named := format_of(name, self.format)) is not self.format:
+            self.path.setText(name[: name.lower().rindex(named.suffix)] + self.format.suffix)
+        self._changed()
+
+    def _name_changed(self, name: str) -> None:
+        if (named := format_of(name.strip(), self._clicked)) is not self.format:
+            self.formats.show_value(named)
+            self._changed()
+
+    def _remember(self, _sentence: str, path: Path) -> None:
+        if self._settings is not None:
+            self._settings.setValue(_FOLDER, str(path.absolute().parent))
+            self._settings.setValue(_FORMAT, self.format.value)
 
     # Background work
 
@@ -142,35 +132,20 @@ class ExportDialog(WritingDialog):
         self._running[name] = self._tasks.start(work)
 
     async def _count(self) -> None:
-        source = source_of(self._source)
-        for scope, label in zip(self._scopes, self.counts, strict=True):
-            if scope.rows is not None:
-                label.setText(count_text(len(scope.rows), "row"))
-                continue
-            event_filter = self._filter_of(scope)
-            if event_filter not in self._counts:
-                label.clear()
-                work = partial(count_events, source, event_filter)
-                try:
-                    count = await run_with_progress(work, progress=lambda _done: None)
-                except ExportError:
-                    return  # the preview says why
-                self._counts[event_filter] = count
-            label.setText(count_text(self._counts[event_filter], "event"))
-            self._show_size()
+        try:
+            counts = await in_thread(partial(count_rows, self._source, self._queries))
+        except ExportError:
+            return  # the preview says why
+        self._counts = dict(zip(self._queries, counts, strict=True))
+        for label, count in zip(self.counts, counts, strict=True):
+            label.setText(count_text(count, "row"))
+        self._show_size()
 
     def _changed(self) -> None:
-        self.path.setText(str(Path(self.path.text()).with_suffix(self.format.suffix)))
-        self.is_utc.setEnabled(self.format.has_zone)
-        self.is_utc.setToolTip("" if self.format.has_zone else "This format always uses UTC")
-        self.has_periodic.setEnabled(self.format.has_events and self.scope.rows is None)
-        self.has_periodic.setToolTip("" if self.format.has_events else "Raw messages always include them")
-        self.periodic_note.setText(PERIODIC_LEFT_OUT if self.scope.event_filter.hidden_types >= PERIODIC_TYPES else "")
-        self._show_preview()
-        self._run("count", self._count())
-
-    def _show_preview(self) -> None:
-        self.write.setEnabled(False)
+        self.is_utc.setEnabled(not self.format.is_json)
+        self.is_utc.setToolTip("This format always uses UTC" if self.format.is_json else "")
+        self.format_note.setText(as_sentence(self.format.description))
+        self.write.setEnabled(True)  # saving need not wait for the preview
         self.copy.setEnabled(False)
         self._run("preview", self._preview(self._request()))
 
@@ -188,20 +163,17 @@ class ExportDialog(WritingDialog):
         self.copy.setEnabled(bool(lines))
         self._show_size()
         if not lines:
-            self.preview.setPlainText("Nothing to export: no events match the filter.")
+            self.preview.setPlainText("Nothing to export: no rows match.")
 
     def _request(self) -> ExportRequest:
-        scope = self.scope
-        return ExportRequest(self.format, time.time_ns(), scope.event_filter, self.zone, scope.is_complete, scope.rows)
+        return ExportRequest(self.format, time.time_ns(), self.query, self.zone)
 
     async def _lines(self, request: ExportRequest, limit: int) -> Sequence[str]:
-        read = partial(first_lines, source_of(self._source), request, limit)
-        return await run_with_progress(lambda _progress, is_cancelled: read(is_cancelled), progress=lambda _done: None)
+        return await in_thread(partial(first_lines, self._source, request, limit))
 
     def _show_size(self) -> None:
         """Write how much of the file the preview shows, and how long the file will be."""
-        scope = self.scope
-        count = self._counts.get(scope.event_filter) if scope.rows is None else len(scope.rows)
+        count = self._counts.get(self.query) if self.format.has_rows else None
         if count is None or not self._row_size:
             self.preview_note.clear()
             self.size_note.clear()
@@ -210,24 +182,28 @@ class ExportDialog(WritingDialog):
         note = f"first {shown} of {count_text(count)} rows"
         if self.format is Format.CSV:
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
-        self.preview_note.setText(note if self.format.has_events else "")
-        self.size_note.setText(f"{count_text(count, 'event')}, about {size_text(round(count * self._row_size))}")
+        self.preview_note.setText(note)
+        self.size_note.setText(f"{count_text(count, 'row')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
         self._run("copy", self._copy_lines(self._request()))
 
     async def _copy_lines(self, request: ExportRequest) -> None:
-        lines = await self._lines(request, MAX_COPIED + 1)
+        try:
+            lines = await self._lines(request, MAX_COPIED + 1)
+        except ExportError as error:
+            self._show_message(str(error), kind="problem")
+            return
         if len(lines) > MAX_COPIED:
-            self.message.setText(
-                f"Too many events for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
+            self._show_message(
+                f"Too many rows for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
             )
             return
         QGuiApplication.clipboard().setText(request.format.header + "".join(lines))
-        self.message.setText("Copied.")
+        self._show_message("Copied.")
 
     def _write_chosen(self) -> Write:
-        return partial(_export, source_of(self._source), self._request())
+        return partial(_export, self._source, self._request())
 
     # Layout
 
@@ -236,7 +212,6 @@ class ExportDialog(WritingDialog):
         for scope in self.scopes:
             scopes.addButton(scope)
         self.scopes[0].setChecked(True)
-        self.formats.show_value(Format.CSV)
         self.is_utc.setChecked(view.times is TimeStyle.UTC)
         self.preview.setReadOnly(True)
         self.preview.setProperty("kind", "preview")
@@ -247,26 +222,44 @@ class ExportDialog(WritingDialog):
         self.preview.setTabChangesFocus(True)
         self.preview.setFixedHeight(160)
         form = make_form()
-        add_row(form, "Events", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
-        add_row(form, "Format", self.formats)
-        options = stacked(row_of(self.is_utc, self.has_periodic), self.periodic_note, spacing=0)
-        add_row(form, "Options", self.is_utc, options)
+        add_row(form, "Rows", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
+        add_row(form, "Format", self.formats, stacked(self.formats, self.format_note, spacing=4))
+        add_row(form, "Options", self.is_utc)
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
-        dropped = source_of(self._source).dropped
-        if dropped:
+        if dropped := self._source.dropped:
             sentence = f"{count_text(dropped)} older events were deleted by retention and cannot be exported."
             parts.append(make_label(sentence, kind="dim"))
         self.lay_out(
             form,
             *parts,
-            choices=(*self.scopes, self.formats, self.is_utc, self.has_periodic),
+            choices=(*self.scopes, self.formats, self.is_utc),
             left=(self.copy, self.size_note),
         )
         scopes.buttonClicked.connect(self._changed)
-        self.formats.chosen.connect(self._changed)
+        self.formats.chosen.connect(self._format_chosen)
         self.is_utc.clicked.connect(self._changed)
-        self.has_periodic.clicked.connect(self._changed)
+        self.path.textChanged.connect(self._name_changed)
         self.copy.clicked.connect(self._copy)
+
+
+def _scope_text(query: Query, view: ViewContext) -> str:
+    """Return what a query selects, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
+    if query == Query(ALL_KINDS):
+        return "Everything recorded, with periodic messages and steps"
+    *names, last = (_KIND_NAMES.get(kind, kind.value) for kind in RowKind if kind in query.listed_kinds)
+    what = f"{', '.join(names)} and {last}" if names else last
+    if query.listed_kinds >= DEFAULT_KINDS:
+        added = [_KIND_NAMES.get(kind, kind.value) for kind in sorted(query.kinds - DEFAULT_KINDS)]
+        what = " and ".join(("the timeline", *added))
+    chosen = query.filter
+    if typed := filter_text(replace(chosen, since_ns=None, until_ns=None)):
+        what += f" with “{typed if len(typed) <= _MAX_FILTER_LENGTH else typed[:_MAX_FILTER_LENGTH] + '…'}”"
+    since, until = (
+        "" if at_ns is None else row_time_text(at_ns, view.now_ns, view.times)
+        for at_ns in (chosen.since_ns, chosen.until_ns)
+    )
+    when = f"{since} to {until}" if since and until else f"since {since}" if since else until and f"until {until}"
+    return f"{what[0].upper()}{what[1:]}, {when or 'in the whole recording'}"
 
 
 def _as_table(lines: Sequence[str]) -> str:
@@ -290,6 +283,6 @@ async def _export(
         exported = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
     except ExportError as error:
         raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
-    rows = count_text(exported.count, "event" if request.format.has_events else "raw message")
+    rows = count_text(exported.count, "row" if request.format.has_rows else "raw message")
     done = f"Exported {rows} to {path}"
     return f"{done}. {exported.warning}" if exported.warning else done

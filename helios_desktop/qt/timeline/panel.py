@@ -13,11 +13,12 @@ from helios_desktop.core.model.formatting import count_text, row_time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.row import Query
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
-from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
@@ -143,27 +144,10 @@ class TimelinePanel(QWidget):
         source = self._view.source
         if source is None:
             return None
-        dialog = ExportDialog(source, self._view, self._tasks, self._scopes(), self)
+        dialog = ExportDialog(self._view, self._tasks, Query(filter=self._filter()), self)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.open()
         return dialog
-
-    def _scopes(self) -> list[ExportScope]:
-        """Return what can be exported, the most specific first."""
-        rows = self.incident_list.rows()
-        is_cut = self.incidents.is_limited or self.incidents.is_searching
-        name = f"The rows shown, only the newest {count_text(len(rows))}" if is_cut else "The rows shown"
-        scopes = [ExportScope(name, self._filter(), rows, is_complete=not is_cut)]
-        visible = self._visible_ns()
-        if visible is not None:
-            scopes.append(self._period_scope("All events in the visible range", visible))
-        if self.header.filter != EVERYTHING:
-            scopes.append(ExportScope("All recorded messages that match the filter", self.header.filter))
-        return [*scopes, ExportScope("Everything recorded", EVERYTHING)]
-
-    def _period_scope(self, name: str, span_ns: tuple[int, int]) -> ExportScope:
-        since, until = (row_time_text(at_ns, self._view.now_ns, self._view.times) for at_ns in span_ns)
-        return ExportScope(f"{name}, {since} to {until}", EventFilter(since_ns=span_ns[0], until_ns=span_ns[1]))
 
     def event_menu(self, index: QModelIndex) -> QMenu:
         """Return what a right click on that row offers."""

@@ -14,6 +14,7 @@ from PySide6.QtWidgets import (
     QLabel,
     QLayout,
     QLineEdit,
+    QMessageBox,
     QProgressBar,
     QPushButton,
     QRadioButton,
@@ -88,14 +89,28 @@ class WritingDialog(ModalDialog):
         super().closeEvent(event)
 
     def start(self) -> None:
-        """Write the file. Needs the running loop."""
+        """Write the file, after asking if that replaces one. Needs the running loop."""
         if self.is_writing:
             return
         path = self._typed_path()
         if path is None:
             self._show_message("Enter a file name.", kind="problem")
             self.path.setFocus()
-            return
+        elif QFileInfo(path).isFile():
+            self._ask_to_replace(path)
+        else:
+            self._begin(path)
+
+    def _ask_to_replace(self, path: Path) -> None:
+        question = f"“{path.name}” already exists. Do you want to replace it?"
+        box = QMessageBox(QMessageBox.Icon.NoIcon, self.windowTitle(), question, parent=self)
+        box.setTextFormat(Qt.TextFormat.PlainText)
+        box.addButton("Replace", QMessageBox.ButtonRole.AcceptRole).clicked.connect(lambda: self._begin(path))
+        box.setDefaultButton(box.addButton(QMessageBox.StandardButton.Cancel))
+        box.finished.connect(box.deleteLater)
+        box.open()
+
+    def _begin(self, path: Path) -> None:
         self._is_cancelled = False
         self._set_writing(is_writing=True)
         self._tasks.start(self._write(path, self._make_writer()))
@@ -178,14 +193,14 @@ class WritingDialog(ModalDialog):
         path = self._typed_path()
         # Python's own `is_file` raises if a name is too long, or access to a folder is denied.
         replaces = path is not None and QFileInfo(path).isFile()
-        self._show_message("This file already exists and will be replaced." if replaces else "")
+        self._show_message("This file already exists." if replaces else "")
 
     def choose_file(self) -> QFileDialog:
         """Open a file dialog that fills in `path`."""
         dialog = QFileDialog(self, self.windowTitle(), self.path.text())
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix(Path(self.path.text()).suffix.removeprefix("."))
-        # The writing dialog shows its own warning.
+        # The writing dialog asks before it replaces a file.
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         dialog.fileSelected.connect(self.path.setText)
         dialog.finished.connect(dialog.deleteLater)
@@ -208,10 +223,10 @@ def row_of(*widgets: QWidget) -> QLayout:
     return row
 
 
-def default_path(source: ClusterSource, suffix: str) -> Path:
-    """Return an unused path in the user's documents, named after the cluster and the shown time."""
-    documents = Path(QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation))
-    folder = documents if documents.is_dir() else Path.home()
+def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> Path:
+    """Return an unused path in that folder or the user's documents, named after the cluster and the shown time."""
+    documents = QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation)
+    folder = next((Path(known) for known in (last_folder, documents) if QFileInfo(known).isDir()), Path.home())
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
     at = moment(source.now_ns(), TimeStyle.LOCAL)
     stem = first = f"{name}-{at:%Y-%m-%d-%H%M}"

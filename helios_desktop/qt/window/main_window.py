@@ -89,7 +89,7 @@ class MainWindow(QMainWindow):
         self.pacer = Pacer(self, self._can_wait)
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
-        self.view = ViewContext(theme, self.appearance.times)
+        self.view = ViewContext(theme, self.appearance.times, settings)
         self.view.setParent(self)  # so that its connections to functions end with the window
         self._start_controller = StartController(
             host, self.view, settings, self._tasks, say=self.say, list_saved_clusters=self._list_saved_clusters

@@ -16,7 +16,7 @@ from helios_desktop.cli.commands.report import report
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.copying import copy_gaps
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.formatting import date_time_text
@@ -62,18 +62,17 @@ async def test_live_export_contains_the_received_messages(
     path = tmp_path / "out"
     assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.SUCCESS
     text = path.read_text("utf-8")
-    assert "live" in text
     assert "node1" in text
     assert "hunter2" not in text
     assert "The export has" not in err.getvalue()
     assert names_in(tmp_path) == ["out"]
-    if not file_format.has_meta_line:
+    if not file_format.is_json:
         return
     meta = json.loads(text.splitlines()[0])
     assert (meta["cluster"], meta["complete"]) == ("Test", True)
-    if file_format.has_events:
+    if file_format.has_rows:
         assert meta["by_type"]["status"] == 1
-        assert f"{meta['events']} events in {path}" in err.getvalue()
+        assert f"{meta['events']} rows in {path}" in err.getvalue()
     else:
         assert meta["by_kind"] == {"connection": 1, "frame": 1}
         assert f"2 records in {path}" in err.getvalue()
@@ -177,7 +176,7 @@ async def test_time_range_that_ends_before_it_begins_is_an_error(
 async def test_unknown_event_type_is_a_warning(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
     await run(recording, tmp_path / "out", err, for_s=None, types=frozenset({"leader_chang"}))
     assert "did you mean leader_change?" in err.getvalue()
-    assert "0 events in" in err.getvalue()
+    assert "0 rows in" in err.getvalue()
 
 
 async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path: Path, err: io.StringIO) -> None:

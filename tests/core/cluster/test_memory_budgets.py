@@ -18,6 +18,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.codec import split_frame
+from helios_desktop.core.timeline.row import Query, RowKind
 from tests.qt.recordings import begin
 
 MIB = 1024 * 1024
@@ -110,8 +111,8 @@ async def test_export_has_the_events_that_memory_has_dropped(tmp_path: Path, mon
     source = source_of(monitor)
     await monitor.close_recording()
     assert monitor.log.dropped
-    with source.open(EventFilter(types=frozenset({"error"}))) as reader:
-        assert [LONG in event.observation.text for block in reader.events() for event in block] == [True] * 20
+    with source.open(Query(frozenset({RowKind.ERRORS}))) as reader:
+        assert [event and LONG in event.observation.text for _row, event in reader.rows()] == [True] * 20
 
 
 def test_frame_of_many_short_lines_is_not_split_all_at_once() -> None:

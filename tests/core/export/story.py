@@ -6,6 +6,7 @@ from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.writer import Checkpoint, Writer
 from helios_desktop.core.model.event import Event
@@ -17,6 +18,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.timeline.timeline import LiveUpdate
 
 START_NS = 1_705_314_600_123_456_789  # 2024-01-15T10:30:00.123456789Z
 NS = 1_000_000_000
@@ -80,3 +82,9 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
         writer.end_run(observations[-1].received_ns)
     connection.close()
     return [events[number] for number in sorted(events)]
+
+
+def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
+    """Return the events as those of a live cluster, numbered from `first`."""
+    numbered, end = list(enumerate(events, first)), first + len(events)
+    return LiveUpdate(numbered, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)

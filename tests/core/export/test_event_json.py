@@ -193,9 +193,9 @@ def test_missing_values_are_null(events_of: EventsOf) -> None:
     }
 
 
-def test_timestamp_defaults_to_the_time_of_receipt(events_of: EventsOf) -> None:
+def test_timestamp_is_never_by_our_clock(events_of: EventsOf) -> None:
     record = record_of(events_of({"type": "pong"}), "pong")
-    assert record["timestamp"] == record["received_at"]
+    assert record["timestamp"] is None
     assert record["data"] is None
 
 

@@ -5,18 +5,15 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -29,7 +26,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.export.story import NS, OBSERVER, START_NS, frame, story, write_journal
+from helios_desktop.core.timeline.row import ALL_KINDS, Query
+from tests.core.export.story import NS, OBSERVER, START_NS, frame, in_memory, story, write_journal
 
 TWO_RUNS_NS = START_NS + 100 * NS
 
@@ -42,28 +40,13 @@ def later(seen: list[Observation], by_ns: int) -> list[Observation]:
 
 
 def events_in(source: EventSource, event_filter: EventFilter = EVERYTHING) -> list[Event]:
-    with source.open(event_filter) as read:
-        return [event for block in read.events() for event in block]
+    with source.open(Query(ALL_KINDS, event_filter)) as read:
+        return [event for _row, event in read.rows() if event is not None]
 
 
 def observations_in(source: EventSource, event_filter: EventFilter = EVERYTHING) -> list[Observation]:
-    with source.open(event_filter) as read:
-        return [one for block in read.observations() for one in block]
-
-
-def counted(source: EventSource, event_filter: EventFilter = EVERYTHING) -> RecordingCounts:
-    with source.open(event_filter) as read:
-        *_so_far, last = read.count_events()
-        return last
-
-
-def passes(event_filter: EventFilter, event: Event) -> bool:
-    return (
-        event_filter.matches_type(event.type)
-        and event_filter.matches_names(event.node, event.observer)
-        and event_filter.matches_time(event.at_ns)
-        and row_of_event(event, {}).matches(EVERYTHING, TextMatcher(event_filter), event.observation.text)
-    )
+    with source.open(Query(ALL_KINDS, event_filter)) as read:
+        return list(read.observations())
 
 
 def plain(event: Event) -> tuple[object, ...]:
@@ -90,54 +73,13 @@ def test_all_events_are_read_with_their_evidence(
     assert observations_in(EventSource(path)) == [one for one in seen if one.kind is not Kind.TICK]
 
 
-TIMES = st.none() | st.integers(START_NS, START_NS + 170 * NS)
-FILTERS = st.builds(
-    EventFilter,
-    types=st.none() | st.frozensets(st.sampled_from(["status", "leader_change", "term_change", "absent"])),
-    hidden_types=st.frozensets(st.sampled_from(["status", "leader_change"])),
-    text=st.sampled_from(["", "node2", "leader node1", "term 6", "became leader", "nowhere"]),
-    pattern=st.sampled_from(["", "term [67]", "node[12] leads", "^$"]),
-    severities=st.none() | st.frozensets(st.sampled_from(list(Severity))),
-    nodes=st.none() | st.frozensets(st.sampled_from(["node1", "node2", ""])),
-    hidden_observers=st.frozensets(st.sampled_from([OBSERVER])),
-    since_ns=TIMES,
-    until_ns=TIMES,
-)
-
-
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(event_filter=FILTERS)
-def test_filter_selects_and_counts_the_same_events(
-    recorded: tuple[Path, list[Event], list[Observation]], event_filter: EventFilter
-) -> None:
-    path, events, _seen = recorded
-    expected = [event for event in events if passes(event_filter, event)]
-    assert list(map(plain, events_in(EventSource(path), event_filter))) == list(map(plain, expected))
-    count = counted(EventSource(path), event_filter)
-    assert count.total == len(expected)
-    assert count.by_type == {
-        name: sum(event.type == name for event in expected) for name in {event.type for event in expected}
-    }
-    ends = (expected[0].at_ns, expected[-1].at_ns) if expected else (None, None)
-    assert (count.first_ns, count.last_ns) == ends
-
-
-def test_text_filter_finds_events_that_are_not_indexed_yet(tmp_path: Path) -> None:
-    events = write_journal(tmp_path / "journal", story(20, elections=(10,)))
-    event_filter = EventFilter(text="node2")
-    assert len(events_in(EventSource(tmp_path / "journal"), event_filter)) == sum(
-        passes(event_filter, event) for event in events
-    )
-
-
 def test_time_filter_works_after_the_clock_was_set_back(tmp_path: Path) -> None:
     first, second = later(story(30), 3600 * NS), story(30, elections=(10,))
     events = write_journal(tmp_path / "journal", first, second)
     event_filter = EventFilter(since_ns=START_NS, until_ns=START_NS + 60 * NS)
     found = events_in(EventSource(tmp_path / "journal"), event_filter)
     assert found
-    assert list(map(plain, found)) == [plain(event) for event in events if passes(event_filter, event)]
-    assert counted(EventSource(tmp_path / "journal"), event_filter).total == len(found)
+    assert list(map(plain, found)) == [plain(event) for event in events if event_filter.matches_time(event.at_ns)]
 
 
 def test_filter_selects_the_observations_behind_the_events(
@@ -154,20 +96,22 @@ def test_filter_selects_the_observations_behind_the_events(
 
 
 def test_unsaved_events_follow_without_duplicates(
+    events_of: Callable[..., list[Event]],
     recorded: tuple[Path, list[Event], list[Observation]],
 ) -> None:
     path, events, _seen = recorded
-    with EventSource(path).open(EVERYTHING) as read:
+    with EventSource(path).open(Query()) as read:
         assert read.reader is not None
         end = read.reader.end_event()
-    source = EventSource(path, [events[-1], *events[:2]], first_unsaved=end - 1)
-    assert events_in(source) == [*events_in(EventSource(path)), *events[:2]]
-    assert counted(source).total == len(events) + 2
+    (unsaved,) = events_of({"type": "error", "data": {"error": "x"}})
+    source = EventSource(path, in_memory([events[-1], replace(unsaved, at_ns=2 * TWO_RUNS_NS)], end - 1))
+    assert [event.type for event in events_in(source)] == [*(event.type for event in events), "error"]
+    assert observations_in(source) == [*observations_in(EventSource(path)), unsaved.observation]
 
 
 def test_file_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
     (tmp_path / "x").write_bytes(b"not a database at all")
-    with pytest.raises(RecordingError), EventSource(tmp_path / "x").open(EVERYTHING):
+    with pytest.raises(RecordingError), EventSource(tmp_path / "x").open(Query()):
         pass
 
 
@@ -195,7 +139,7 @@ def test_dropped_events_are_counted(events_of: Callable[..., list[Event]]) -> No
 
 
 def test_metadata_contain_no_secrets() -> None:
-    with source_of(make_monitor()).open(EVERYTHING) as read:
+    with source_of(make_monitor()).open(Query()) as read:
         meta = read_meta(read, exported_at_ns=5, is_complete=False)
     record = meta_record(meta, RecordingCounts({}, None, None), file_format="events")
     assert (record["source"], record["sources"]) == ("http://127.0.0.1:8080", ["http://127.0.0.1:8080"])
@@ -210,7 +154,7 @@ async def test_source_of_a_replay_is_the_whole_recording(
     replay = await open_replay(path, make_monitor().config, START_NS + 5 * NS)
     try:
         source = source_of(replay)
-        assert (source.path, source.state, source.unsaved) == (path, None, ())
+        assert (source.path, source.live) == (path, None)
         assert len(events_in(source)) == len(events)
     finally:
         await replay.close()
@@ -222,7 +166,7 @@ def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
     first = [*story(4), lost, back, frame(9, "{broken")]
     second = [*later(story(4), 100 * NS), frame(105, "{broken")]
     write_journal(tmp_path / "journal", first, second)
-    with EventSource(tmp_path / "journal").open(EVERYTHING) as read:
+    with EventSource(tmp_path / "journal").open(Query()) as read:
         meta = read_meta(read, exported_at_ns=5)
     assert (meta.cluster, meta.sources) == ("Test", ("http://gw:8080", "http://gw:8081"))
     assert [gap.cause for gap in meta.gaps] == ["disconnected"]
@@ -231,7 +175,7 @@ def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
     gateways = meta.quality["gateways"]
     assert isinstance(gateways, dict)
     assert gateways[OBSERVER]["by_type"]["status"] == 8
-    with EventSource(tmp_path / "journal").open(EventFilter(since_ns=TWO_RUNS_NS)) as read:
+    with EventSource(tmp_path / "journal").open(Query(filter=EventFilter(since_ns=TWO_RUNS_NS))) as read:
         later_meta = read_meta(read, exported_at_ns=5)
     assert later_meta.gaps == ()
     assert later_meta.quality["malformed"] == 1
@@ -239,16 +183,7 @@ def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
 
 def test_present_state_replaces_only_the_running_session(tmp_path: Path) -> None:
     write_journal(tmp_path / "journal", [*story(4), frame(9, "{broken")], [frame(105, "{broken")] * 2)
-    source = EventSource(tmp_path / "journal", state=make_monitor().state)
+    source = EventSource(tmp_path / "journal", in_memory([]))
     for event_filter in (EVERYTHING, EventFilter(until_ns=TWO_RUNS_NS)):
-        with source.open(event_filter) as read:
+        with source.open(Query(filter=event_filter)) as read:
             assert read_meta(read, exported_at_ns=5).quality["malformed"] == 1
-
-
-def test_observations_are_counted_by_kind(recorded: tuple[Path, list[Event], list[Observation]]) -> None:
-    path, _events, seen = recorded
-    with EventSource(path).open(EVERYTHING) as read:
-        *_so_far, last = read.count_observations()
-    assert last.by_type == {
-        kind.value: count for kind in set(Kind) - {Kind.TICK} if (count := sum(one.kind is kind for one in seen))
-    }

@@ -11,18 +11,21 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.export.event_source import EVERYTHING, EventSource
-from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.search import BATCH
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
-from tests.core.export.story import NS, START_NS, frame, write_journal
+from helios_desktop.core.timeline.row import Query
+from tests.core.export.story import NS, START_NS, frame, in_memory, write_journal
 from tests.systems import posix_files
 
 EventsOf = Callable[..., list[Event]]
+NO_START = EventFilter(hidden_types=frozenset({"start"}))
 EXPORTED_NS = 1_705_314_700_000_000_000
 
 
@@ -34,10 +37,10 @@ def write(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
     zone: tzinfo | None = UTC,
-    event_filter: EventFilter = EVERYTHING,
+    event_filter: EventFilter = NO_START,
 ) -> int:
-    source = events if isinstance(events, EventSource) else EventSource(None, events, cluster="Demo", dropped=3)
-    wanted = ExportRequest(file_format, EXPORTED_NS, event_filter, zone)
+    source = events if isinstance(events, EventSource) else EventSource(None, in_memory(events), "Demo", dropped=3)
+    wanted = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
     return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled).count
 
 
@@ -52,7 +55,7 @@ def many(events_of: EventsOf) -> list[Event]:
 
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:
     path = tmp_path / "events.jsonl"
-    source = EventSource(None, many[:250], cluster="Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3)
+    source = EventSource(None, in_memory(many[:250]), "Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3)
     event_filter = EventFilter(
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})
     )
@@ -70,6 +73,7 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -
         "sources": ["http://a:8080", "http://b:8081"],
         "range": {"from": "2024-01-15T10:30:00.123456789Z", "to": "2024-01-15T10:34:09.123456789Z"},
         "filter": {
+            "kinds": ["elections", "errors", "faults", "membership", "notes", "other", "outages", "snapshots"],
             "types": None,
             "hidden_types": [],
             "text": "number",

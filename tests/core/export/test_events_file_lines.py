@@ -13,16 +13,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, table_line
-from helios_desktop.core.export.events_file import (
-    Format,
-    log_line,
-    row_line,
-)
-from helios_desktop.core.export.timeline_row import row_of_event
+from helios_desktop.core.export.event_json import json_line, row_record
+from helios_desktop.core.export.formats import log_line, markdown_line
 from helios_desktop.core.model.event import Event, Gap, TermChange
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.timeline.row import event_row
 
 EventsOf = Callable[..., list[Event]]
 
@@ -35,7 +32,7 @@ def row_of(line: str) -> dict[str, str]:
 def test_log_line_is_that_of_the_go_logger_with_a_summary(events_of: EventsOf) -> None:
     frame = {"type": "error", "timestamp": "2024-01-15T10:30:00Z", "data": {"error": "a<b & c>d\u2028"}}
     (event,) = events_of(frame)
-    assert log_line(row_of_event(event, {}), UTC) == (
+    assert log_line(event_row(0, event), event, UTC) == (
         '2024/01/15 10:30:00 {"data":{"error":"a\\u003cb \\u0026 c\\u003ed\\u2028"},'
         '"summary":"gw:8080 reported an error: a\\u003cb \\u0026 c\\u003ed",'
         '"timestamp":"2024-01-15T10:30:00Z","type":"error"}\n'
@@ -46,7 +43,7 @@ def test_log_writes_integers_as_go_does(events_of: EventsOf) -> None:
     (event,) = events_of({"type": "pong"})
     text = '{"type":"x","data":{"a":1.0,"b":-2.50,"c":1e3,"d":18446744073709551615,"e":1e300}}'
     event = msgspec.structs.replace(event, observation=Observation("o", 1, 5, Kind.FRAME, text))
-    line = log_line(row_of_event(event, {}), UTC)
+    line = log_line(event_row(0, event), event, UTC)
     assert '"a":1,"b":-2.5,"c":1000,"d":18446744073709551615,"e":1e' in line
 
 
@@ -54,14 +51,14 @@ def test_log_uses_the_selected_time_zone() -> None:
     zone = ZoneInfo("Europe/Berlin")
     summer = Event("term_change", 1_720_000_000 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
     winter = Event("term_change", 1_705_314_600 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
-    assert log_line(row_of_event(summer, {}), zone).startswith("2024/07/03 11:46:40 ")
-    assert log_line(row_of_event(winter, {}), zone).startswith("2024/01/15 11:30:00 ")
+    assert log_line(event_row(0, summer), summer, zone).startswith("2024/07/03 11:46:40 ")
+    assert log_line(event_row(0, winter), winter, zone).startswith("2024/01/15 11:30:00 ")
 
 
 def test_log_marks_inferred_events() -> None:
     observation = tick(5)
     event = Event("term_change", 5, "", "o", "", TermChange(1, 2), observation, (observation,))
-    message = json.loads(log_line(row_of_event(event, {}), UTC)[len("1970/01/01 00:00:00 ") :])
+    message = json.loads(log_line(event_row(0, event), event, UTC)[len("1970/01/01 00:00:00 ") :])
     assert message["derived"] is True
     assert message["data"] == {"old_term": 1, "new_term": 2}
 
@@ -74,7 +71,7 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
     hostile = f"{start}1+cmd|'/C calc'!A0"
     body = ServerError(hostile)
     event = Event(hostile, 5, hostile, hostile, hostile, body, Observation("o", 1, 5, Kind.FRAME, "x"))
-    row = row_of(csv_line(row_of_event(event, {}), UTC))
+    row = row_of(csv_line(event_row(0, event), event, UTC))
     assert {row[key] for key in ("reported_by", "node", "type")} == {f"'{hostile}"}
     assert not any(cell.startswith(STARTS) for cell in row.values())
 
@@ -84,7 +81,7 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
 def test_csv_has_no_formula_whichever_separator_the_spreadsheet_uses(separator: str, before: str) -> None:
     text = "disk" + "".join(f"{before}{sign}1+2" for sign in "=+-@\uff1d")
     event = Event("error", 5, "", text, text, ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
-    line = csv_line(row_of_event(event, {}), UTC)
+    line = csv_line(event_row(0, event), event, UTC)
     for written in (line, table_line(("Time", text), "\t")):
         rows = csv.reader(io.StringIO(written, newline=""), delimiter=separator)
         assert [cell for row in rows for cell in row if cell.lstrip(' "').startswith(tuple("=+-@\uff1d"))] == []
@@ -95,7 +92,7 @@ def test_csv_has_no_formula_whichever_separator_the_spreadsheet_uses(separator: 
 def test_csv_preserves_any_text(text: str) -> None:
     text = text.replace("\x00", "")
     event = Event("error", 5, "", text, "", ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
-    row = row_of(csv_line(row_of_event(event, {}), UTC))
+    row = row_of(csv_line(event_row(0, event), event, UTC))
     assert row["reported_by"].replace("'", "") == text.replace("'", "")
     assert json.loads(row["data"]) == {"error": text}
 
@@ -103,12 +100,12 @@ def test_csv_preserves_any_text(text: str) -> None:
 def test_csv_has_a_header_and_crlf_line_endings(events_of: EventsOf) -> None:
     assert csv_header() == ",".join(CSV_COLUMNS) + "\r\n"
     (event,) = events_of({"type": "pong"})
-    assert row_line(row_of_event(event, {}), Format.CSV, UTC).endswith("\r\n")
+    assert csv_line(event_row(0, event), event, UTC).endswith("\r\n")
 
 
 def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
     (event,) = events_of({"type": "error", "data": {"error": "two\nlines → here"}})
-    line = row_line(row_of_event(event, {}), Format.EVENTS, UTC)
+    line = json_line(row_record(event_row(0, event), event))
     assert line.endswith("\n")
     assert line.count("\n") == 1
     assert json.loads(line)["data"] == {"error": "two\nlines → here"}
@@ -116,7 +113,7 @@ def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
 
 def test_csv_has_one_time_with_its_zone() -> None:
     event = Event("term_change", 1_720_000_000 * 10**9 + 5, "", "o", "", TermChange(1, 2), tick(0))
-    assert csv_line(row_of_event(event, {}), ZoneInfo("Europe/Berlin")).startswith(
+    assert csv_line(event_row(0, event), event, ZoneInfo("Europe/Berlin")).startswith(
         "2024-07-03 11:46:40.000+02:00,notice,"
     )
 
@@ -130,21 +127,25 @@ def test_csv_has_one_time_with_its_zone() -> None:
 )
 def test_csv_name_is_not_converted_to_a_number_or_date(name: str, *, is_converted: bool) -> None:
     event = Event("term_change", 5, "", "o", name, TermChange(1, 2), tick(0))
-    assert row_of(csv_line(row_of_event(event, {}), UTC))["node"] == ("'" if is_converted else "") + name
+    assert row_of(csv_line(event_row(0, event), event, UTC))["node"] == ("'" if is_converted else "") + name
 
 
 def test_csv_cell_is_cut_at_the_limit_of_excel() -> None:
     event = Event("error", 5, "", "o", "", ServerError("x" * 40_000), Observation("o", 1, 5, Kind.FRAME, "x"))
-    assert max(map(len, row_of(csv_line(row_of_event(event, {}), UTC)).values())) <= 32_767
+    assert max(map(len, row_of(csv_line(event_row(0, event), event, UTC)).values())) <= 32_767
 
 
 def test_markdown_escapes_markup_from_a_server() -> None:
     event = Event("error", 0, "", "o", "a|\nb", ServerError("![x](y) <b>"), tick(0))
-    line = row_line(row_of_event(event, {}), Format.MARKDOWN, UTC)
+    line = markdown_line(event_row(0, event), event, UTC)
     assert r"| a\| b | a\| b reported an error: !\[x\](y) \<b\> |" in line
 
 
 def test_subscription_is_about_the_cluster_and_not_about_a_server() -> None:
     event = Event("subscription", 0, "", "node1", "", Gap("", "topic_off", 0, topic=Topic.LATENCY), tick(0))
-    row = row_of(csv_line(row_of_event(event, {}), UTC))
-    assert (row["node"], row["summary"]) == ("cluster", "You turned off Latency")
+    row = row_of(csv_line(event_row(0, event), event, UTC))
+    assert (row["node"], row["summary"]) == ("cluster", "You turned off Latency.")
+
+
+def test_negative_number_is_no_formula_but_such_a_text_is() -> None:
+    assert table_line((-1.5, "-1.5", "")) == "-1.5,'-1.5,\r\n"

@@ -9,7 +9,7 @@ from typing import TypeVar
 import pytest
 from PySide6.QtWidgets import QDialog
 
-from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
@@ -145,8 +145,6 @@ async def export(window: MainWindow, file_format: Format, path: Path, until: Unt
     dialog = await opened(window, ExportDialog, until)
     click(dialog.scopes[-1])
     click(dialog.formats.buttons[file_format])
-    if not dialog.has_periodic.isChecked():
-        click(dialog.has_periodic)
     dialog.path.setText(str(path))
     await until(dialog.write.isEnabled)
     click(dialog.write)
@@ -174,7 +172,7 @@ async def test_export_has_each_field_of_each_message(
     rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv", until)).splitlines())
     summaries = {row["type"]: plain(row["summary"]) for row in rows}
     assert summaries.keys() >= EXAMPLES.keys()
-    assert summaries["state_change"] == "node1 reported its new role as leader, term 6"
+    assert summaries["state_change"] == "node1 became leader, term 6"
 
 
 async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost, until: Until) -> None:

@@ -25,7 +25,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import NS, FakeHost, Story, show
-from tests.qt.user import choose_action, click, press
+from tests.qt.user import answer, choose_action, click, press
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -165,8 +165,9 @@ async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, u
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     dialog.path.setText(str(story.monitor.history))
-    assert dialog.message.text() == "This file already exists and will be replaced."
+    assert dialog.message.text() == "This file already exists."
     dialog.start()
+    answer(dialog, "Replace")
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "This is the open recording. Choose another name."
     dialog.path.setText("")
@@ -222,7 +223,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     assert banner.text.startswith("Cannot open ")
     export = window.findChildren(TimelinePanel)[0].open_export()
     assert export is not None
-    assert export.scope.name == "The rows shown"
+    assert export.scopes[0].text().startswith("The timeline")
     export.reject()
 
 

@@ -4,38 +4,43 @@ import asyncio
 import json
 import os
 import random
+import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
+from PySide6.QtCore import QSettings, QStandardPaths
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy
+from PySide6.QtWidgets import QTextEdit
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.formats import Format, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.model.messages import PeerChange, ServerError
+from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.core.export.story import NS, START_NS, story, write_journal
+from tests.core.timeline.test_timeline import played
 from tests.qt import user
 from tests.qt.recordings import Until
-from tests.qt.scene import strict_tasks
+from tests.qt.scene import show, strict_tasks
 from tests.systems import posix_files
 
-NO_PONGS = EventFilter(hidden_types=frozenset({"pong"}))
+MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
 AT_NS = 1_700_000_000_000_000_000
 
 
@@ -53,13 +58,21 @@ def monitor() -> Monitor:
     return made
 
 
-def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> ExportDialog:
-    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (NO_PONGS, EVERYTHING))]
-    dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
+def dialog_of(
+    qtbot: QtBot, source: Monitor | Replay, query: Query = MEMBERSHIP, settings: QSettings | None = None
+) -> ExportDialog:
+    view = ViewContext(DARK, TimeStyle.UTC, settings)
+    show(view, source)
+    dialog = ExportDialog(view, strict_tasks(), query)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
-    user.click(dialog.has_periodic)
     return dialog
+
+
+async def save(dialog: ExportDialog, path: Path) -> None:
+    user.fill(dialog.path, str(path))
+    user.click(dialog.write)
+    await settled()
 
 
 @pytest_asyncio.fixture
@@ -85,19 +98,7 @@ async def settled() -> None:
 async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
     dialog = dialog_of(qtbot, monitor)
     assert dialog.scopes[0].isChecked()
-    await until(lambda: [label.text() for label in dialog.counts] == ["2 events", "4 events"])
-    await settled()
-
-
-async def test_periodic_messages_are_left_out_unless_asked_for(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
-    dialog = ExportDialog(monitor, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), [ExportScope("all", EVERYTHING)])
-    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
-    dialog.open()
-    await until(lambda: dialog.counts[0].text() == "2 events")
-    assert dialog.periodic_note.text().endswith("are left out.")
-    user.click(dialog.has_periodic)
-    await until(lambda: dialog.counts[0].text() == "4 events")
-    assert dialog.periodic_note.text() == ""
+    await until(lambda: [label.text() for label in dialog.counts] == ["2 rows", "5 rows"])
     await settled()
 
 
@@ -106,14 +107,14 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
     head, first, _second = preview_of(dialog).splitlines()
     assert head.split() == ["time", "node", "summary"]
-    assert first.endswith("p0 was added to the cluster")
+    assert first.endswith("p0 was added to the cluster.")
     await settled()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 10 columns"
-    assert dialog.size_note.text().startswith("2 events, about ")
+    assert dialog.size_note.text().startswith("2 rows, about ")
     user.click(dialog.scopes[1])
-    await until(lambda: len(preview_of(dialog).splitlines()) == 5)
+    await until(lambda: len(preview_of(dialog).splitlines()) == 6)
     user.click(dialog.formats.buttons[Format.EVENTS])
-    await until(lambda: preview_of(dialog).startswith('{"type":"peer_change"'))
+    await until(lambda: preview_of(dialog).startswith('{"type":"start"'))
     user.click(dialog.formats.buttons[Format.LOG])
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
     user.click(dialog.formats.buttons[Format.FRAMES])
@@ -149,13 +150,13 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     dialog.path.setText(str(path))
     await until(dialog.write.isEnabled)
     written = QSignalSpy(dialog.written)
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert lines[0]["type"] == "meta"
-    assert lines[0]["filter"]["hidden_types"] == sorted(NO_PONGS.hidden_types)
-    assert [line["summary"] for line in lines[1:]] == ["p0 was added to the cluster", "p2 was added to the cluster"]
-    assert written.at(0)[0] == f"Exported 2 events to {path}"
+    assert lines[0]["filter"]["kinds"] == ["membership"]
+    assert [line["summary"] for line in lines[1:]] == ["p0 was added to the cluster.", "p2 was added to the cluster."]
+    assert written.at(0)[0] == f"Exported 2 rows to {path}"
     assert not dialog.isVisible()
 
 
@@ -163,18 +164,18 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     dialog = dialog_of(qtbot, monitor)
     user.click(dialog.scopes[1])
     dialog.path.setText(str(tmp_path / "out.csv"))
-    dialog.start()
+    user.click(dialog.write)
     await settled()
-    assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 5
+    assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 6
 
 
 async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
-    dialog = dialog_of(qtbot, replay, EventFilter(types=frozenset({"leader_change"})))
+    dialog = dialog_of(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
     user.click(dialog.formats.buttons[Format.EVENTS])
-    await until(lambda: dialog.counts[0].text() == "2 events")
+    await until(lambda: dialog.counts[0].text() == "2 rows")
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
@@ -183,12 +184,12 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
 
 
 async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
-    dialog = dialog_of(qtbot, replay, EVERYTHING)
+    dialog = dialog_of(qtbot, replay, Query())
     user.click(dialog.formats.buttons[Format.FRAMES])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     written = QSignalSpy(dialog.written)
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     assert written.at(0)[0] == f"Exported 61 raw messages to {path}"
 
@@ -199,13 +200,13 @@ async def test_missing_folder_is_reported_inline_and_can_be_retried(
     dialog = dialog_of(qtbot, monitor)
     path = tmp_path / "absent" / "out.jsonl"
     dialog.path.setText(str(path))
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     assert str(path.parent) in dialog.message.text()
     assert dialog.message.property("kind") == "problem"
     assert dialog.write.isEnabled()
     dialog.path.setText(str(tmp_path / "out.jsonl"))
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     assert (tmp_path / "out.jsonl").is_file()
 
@@ -216,11 +217,11 @@ async def test_unwritable_file_is_reported_inline_and_can_be_retried(
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
     dialog.path.setText(typed)
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     assert typed in dialog.message.text()
     dialog.path.setText(str(tmp_path / "out.jsonl"))
-    dialog.start()
+    user.click(dialog.write)
     await settled()
     assert (tmp_path / "out.jsonl").is_file()
 
@@ -231,7 +232,8 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     path.write_text("old")
     dialog = dialog_of(qtbot, monitor)
     dialog.path.setText(str(path))
-    dialog.start()
+    user.click(dialog.write)
+    user.answer(dialog, "Replace")
     await asyncio.sleep(0)
     user.click(dialog.cancel)
     assert dialog.isVisible()
@@ -247,10 +249,10 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
 @pytest.mark.slow
 async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(20_000)])
-    dialog = dialog_of(qtbot, monitor, EVERYTHING)
+    dialog = dialog_of(qtbot, monitor, Query())
     dialog.path.setText(str(tmp_path / "out.jsonl"))
     values = QSignalSpy(dialog.progress.valueChanged)
-    dialog.start()
+    user.click(dialog.write)
     turns = 0
     while dialog.is_writing:
         turns += 1
@@ -262,7 +264,7 @@ async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: M
 async def test_with_nothing_to_export_the_button_is_off_and_says_why(
     qtbot: QtBot, monitor: Monitor, until: Until
 ) -> None:
-    dialog = dialog_of(qtbot, monitor, EventFilter(types=frozenset({"absent"})))
+    dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
     assert not dialog.write.isEnabled()
     await settled()
@@ -274,3 +276,98 @@ async def test_closing_the_dialog_cancels_its_tasks(qtbot: QtBot, replay: Replay
     assert not dialog.isVisible()
     await settled()
     assert preview_of(dialog) == ""
+
+
+async def test_scopes_say_what_is_written_and_widen_it(qtbot: QtBot, monitor: Monitor) -> None:
+    chosen = EventFilter(text="added", since_ns=AT_NS - NS, until_ns=AT_NS + NS)
+    dialog = dialog_of(qtbot, monitor, Query(frozenset({RowKind.MEMBERSHIP, RowKind.ELECTIONS}), chosen))
+    await settled()
+    assert [(scope.text(), count.text()) for scope, count in zip(dialog.scopes, dialog.counts, strict=True)] == [
+        ("Elections and membership with “added”, 22:13:19 to 22:13:21", "1 row"),
+        ("Elections and membership with “added”, in the whole recording", "2 rows"),
+        ("Everything recorded, with periodic messages and steps", "5 rows"),
+    ]
+
+
+@pytest.mark.parametrize("typed", ["", "node1.eu-west", "node1.log.old", "/", "."])
+async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, typed: str) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    user.fill(dialog.path, typed)
+    assert dialog.format is Format.CSV
+    for choice in (dialog.is_utc, dialog.scopes[-1], dialog.formats.buttons[Format.MARKDOWN]):
+        user.click(choice)
+    assert dialog.path.text() == typed
+    await settled()
+
+
+async def test_suffix_chooses_the_format_and_both_folder_and_format_are_remembered(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path
+) -> None:
+    settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
+    await save(dialog_of(qtbot, monitor, settings=settings), tmp_path / "a.MD")
+    assert (tmp_path / "a.MD").read_text("utf-8").startswith("| Time |")
+    again = dialog_of(qtbot, monitor, settings=settings)
+    offered = Path(again.path.text())
+    assert (offered.parent, offered.suffix, again.format) == (tmp_path, ".md", Format.MARKDOWN)
+    await settled()
+
+
+@pytest.mark.parametrize("answer", ["Cancel", "Replace"])
+async def test_existing_file_is_replaced_only_after_asking(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path, answer: str
+) -> None:
+    path = tmp_path / "a.csv"
+    path.write_text("old")
+    dialog = dialog_of(qtbot, monitor)
+    await save(dialog, path)
+    assert path.read_text("utf-8") == "old"
+    user.answer(dialog, answer)
+    await settled()
+    assert (path.read_text("utf-8") == "old") is (answer == "Cancel")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("query", "arguments"),
+    [
+        (Query(), ()),
+        (Query(frozenset({RowKind.ELECTIONS, RowKind.MEMBERSHIP})), ("--kind", "elections", "--kind", "membership")),
+        (Query(ALL_KINDS, parse_filter("node4 /removed/")), ("--kind", "all", "--text", "node4 /removed/")),
+    ],
+)
+async def test_dialog_and_command_write_the_same_rows(
+    qtbot: QtBot, tmp_path: Path, query: Query, arguments: tuple[str, ...]
+) -> None:
+    recording, window, command = tmp_path / "a.helios", tmp_path / "window.csv", tmp_path / "command.csv"
+    observations, _words = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
+    write_journal(recording, observations)
+    replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()), observations[0].received_ns)
+    await save(dialog_of(qtbot, replay, query), window)
+    await replay.close()
+    options = ("export", str(recording), "--utc", "--out", str(command), *arguments)
+    process = await asyncio.create_subprocess_exec(sys.executable, "-m", "helios_desktop", *options)
+    assert await process.wait() == 0
+    assert "node4 was removed" in window.read_text("utf-8")
+    assert window.read_bytes() == command.read_bytes()
+
+
+def test_default_name_is_unused_in_any_format(
+    monitor: Monitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(QStandardPaths, "writableLocation", lambda _kind: str(tmp_path))
+    for _export in range(3):
+        default_path(monitor, ".csv", str(tmp_path / "deleted")).with_suffix(".md").touch()
+    assert len(list(tmp_path.glob("*.md"))) == 3
+
+
+@pytest.mark.parametrize(
+    "text", ["https://evil.example/a_b", "www.evil.example", "a@evil.example", "`http://a.example`|\\http://b.example"]
+)
+def test_markdown_has_no_link_from_a_server(qtbot: QtBot, text: str) -> None:
+    view = QTextEdit()
+    qtbot.addWidget(view)
+    error = Event("error", 0, "", "node1", "", ServerError(f"see {text} now"), tick(0))
+    row = event_row(0, error)
+    view.setMarkdown(Format.MARKDOWN.header + markdown_line(row, error, None))
+    assert "href" not in view.toHtml()
+    assert row.text in view.toPlainText()

@@ -1,0 +1,159 @@
+"""The formats of an export, and how each writes a row. The dialog and the command offer those in `Format`."""
+
+import re
+from collections.abc import Callable, Iterator
+from datetime import tzinfo
+from enum import StrEnum
+from pathlib import PurePath
+from typing import Any, Final, Self
+
+import msgspec
+
+from helios_desktop.core.export.csv_columns import csv_header, csv_line, table_cells
+from helios_desktop.core.export.event_json import json_line, row_record
+from helios_desktop.core.export.event_source import SourceReader
+from helios_desktop.core.model.event import Event, one_line
+from helios_desktop.core.model.formatting import moment
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.timeline.row import Row
+
+Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
+"""Yields the lines of a file below its header. A zone of None is local time."""
+
+_MARKDOWN_HEADER: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
+_MARKUP: Final = re.compile(r"[\\`*_\[\]<>|~&]")
+_WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
+_LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
+"""What tickets and chats make a link of: a URL, a mail address, a mention or a domain."""
+_GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
+_GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
+_GO_EXPONENT_FROM: Final = 1e21
+
+_encode_sorted: Final = msgspec.json.Encoder(order="sorted").encode
+
+
+def _parse_go_number(text: str) -> float:
+    # Go writes 1.0 as 1, but uses an exponent for very large numbers.
+    number = float(text)
+    return int(number) if number.is_integer() and abs(number) < _GO_EXPONENT_FROM else number
+
+
+_decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_parse_go_number).decode
+
+
+def markdown_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
+    """Return a line of the table. Markup and links from a server are inactive."""
+    cells = table_cells(row, event, zone)
+    return "| " + " | ".join(_WORD_OR_SIGN.sub(_inactive, one_line(cell)) for cell in cells) + " |\n"
+
+
+def _inactive(word: re.Match[str]) -> str:
+    # Some renderers look for links after they have removed the backslashes, but none does so in code.
+    return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])
+
+
+def frame_line(observation: Observation) -> str:
+    """Return an observation as a JSON line with its original text. `source` and `status` are as in `Observation`."""
+    is_rest = observation.kind is Kind.REST
+    record = {
+        "received_at": format_timestamp(observation.received_ns),
+        "reported_by": observation.observer,
+        "connection": observation.epoch,
+        "kind": observation.kind.value,
+        "text": observation.text,
+        "source": observation.source if is_rest or observation.kind is Kind.LOG else None,
+        "status": observation.status if is_rest else None,
+    }
+    return json_line(record)
+
+
+def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
+    """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
+
+    `summary` and `duration` are added, and `node`, because most messages do not name theirs. A row that is not a
+    received message has the same format, with `reported_by`, and with `derived` if inferred.
+    """
+    record = row_record(row, event)
+    message = _received_message(event) or {
+        key: record[key] for key in ("type", "timestamp", "reported_by", "data", "derived") if record.get(key)
+    }
+    added = {key: record[key] for key in ("summary", "node", "nodes", "duration") if record.get(key)}
+    escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | added).decode())
+    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
+
+
+def _received_message(event: Event | None) -> dict[str, Any] | None:
+    if event is None or event.is_derived or event.observation.kind is not Kind.FRAME:
+        return None
+    try:
+        message = _decode_as_go(event.observation.text)
+    except DECODE_ERRORS:
+        return None
+    return message if isinstance(message, dict) else None
+
+
+def _per_row(line: Callable[[Row, Event | None, tzinfo | None], str]) -> Writer:
+    return lambda reader, zone: (line(row, event, zone) for row, event in reader.rows())
+
+
+def _json_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
+    return (json_line(row_record(row, event)) for row, event in reader.rows())
+
+
+def _frame_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
+    return map(frame_line, reader.observations())
+
+
+class Format(StrEnum):
+    """The format of an exported file. Its value is its name on the command line.
+
+    label:  its name in the window
+    suffix: the extension of the file name, with its dot
+    header: the lines that name the columns; "" if it is not a table
+    """
+
+    label: str
+    suffix: str
+    description: str
+    lines: Writer
+    header: str
+
+    def __new__(cls, name: str, label: str, suffix: str, description: str, lines: Writer, header: str = "") -> Self:
+        """Declare a format."""
+        self = str.__new__(cls, name)
+        self._value_ = name
+        self.label, self.suffix, self.description, self.lines, self.header = label, suffix, description, lines, header
+        return self
+
+    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), csv_header()
+    MARKDOWN = "md", "Markdown", ".md", "a table for a ticket or a chat", _per_row(markdown_line), _MARKDOWN_HEADER
+    EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
+    LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line)
+    FRAMES = (
+        "frames",
+        "Raw messages",
+        ".jsonl",
+        "the received messages, unchanged; with periodic ones unless kinds are chosen",
+        _frame_lines,
+    )
+
+    @property
+    def is_json(self) -> bool:
+        """Whether times are always in UTC, and the first line has the metadata. Other formats have no place for it."""
+        return self.suffix == ".jsonl"
+
+    @property
+    def has_rows(self) -> bool:
+        """Whether the file has rows. Otherwise it has observations."""
+        return self is not Format.FRAMES
+
+
+FORMATS: Final = {file_format.value: file_format for file_format in Format}
+
+
+def format_of(name: str | PurePath, otherwise: Format) -> Format:
+    """Return the format that the suffix of a file name stands for. `otherwise` is also preferred if it has that one."""
+    suffix = PurePath(name).suffix.lower()
+    return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)

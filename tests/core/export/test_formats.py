@@ -1,0 +1,64 @@
+"""Each format has the rows of the timeline: each once, oldest first, with their durations."""
+
+import csv
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+from hypothesis import given
+
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
+from helios_desktop.core.timeline.timeline import read_timeline
+from tests.core.timeline.test_timeline import STREAMS, played
+from tests.core.timeline.timelines import journal_of, rows_of
+from tests.examples import examples
+from tests.tools.sequences.recording import RECORDINGS, read_recording
+
+
+def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:
+    """Return the lines of the exported file, without its header."""
+    path, request = recording.with_name("out"), ExportRequest(file_format, 0, query)
+    write_export(path, EventSource(recording), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    return path.read_text("utf-8").splitlines()[file_format.header.count("\n") + file_format.is_json :]
+
+
+def marks_in(lines: Sequence[str], words: Sequence[str]) -> list[str]:
+    return [word for line in lines for word in words if word in line]
+
+
+@pytest.mark.slow
+@examples(25)
+@given(STREAMS)
+def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(stream: list[tuple[str, float]]) -> None:
+    observations, words = played(stream)
+    with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
+        lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
+        sentences = [plain_numbers(row.text) for row in rows_of(read_timeline(reader))]
+        chosen_frames = lines_of(path, Format.FRAMES, Query(ALL_KINDS - {RowKind.PERIODIC}))
+    table = lines.pop(Format.MARKDOWN)  # it has only the sentences, and so no marks
+    assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table] == sentences
+    assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
+    for written in (*lines.values(), chosen_frames):
+        assert marks_in(written, words) == words
+
+
+@pytest.mark.slow
+def test_outage_has_its_duration_and_our_time(tmp_path: Path) -> None:
+    query, path = Query(frozenset({RowKind.OUTAGES})), tmp_path / "a.journal"
+    with journal_of(read_recording(RECORDINGS / "etcd-5.json.xz").observations, path) as reader:
+        (outage,) = rows_of(read_timeline(reader), query)
+    assert outage.duration
+    for file_format in set(Format) - {Format.FRAMES}:
+        (line,) = lines_of(path, file_format, query)
+        assert plain_numbers(outage.duration) in line.replace("\\", "")
+    record = json.loads(lines_of(path, Format.EVENTS, query)[0])
+    assert (record["timestamp"], record["received_at"]) == (None, format_timestamp(outage.at_ns))
+    assert record["duration_s"] == record["data"]["outage_s"][0] > 16
+    assert "timestamp" not in lines_of(path, Format.LOG, query)[0]
