@@ -65,8 +65,8 @@ class OpenFile:
 _Answer = tuple[int, Callable[[Any], None], Any]
 
 
-class JournalWorker(QObject):
-    """Runs queries on one file in a thread. Call it from the window's thread, and `close` it.
+class Worker(QObject):
+    """Runs queries in a thread, which calls `finish` last. Call it from the window's thread, and `close` it.
 
     The results of queries from before `forget` are discarded.
     """
@@ -75,11 +75,9 @@ class JournalWorker(QObject):
     _called = Signal(object)
     _ended = Signal()
 
-    def __init__(self, path: Path, failed: Callable[[Exception], None]) -> None:
+    def __init__(self, failed: Callable[[Exception], None], finish: Callable[[], None]) -> None:
         super().__init__()
-        self._failed = failed
-        self.path = path
-        self._file = OpenFile(path)
+        self._failed, self._finish = failed, finish
         self._jobs: queue.PriorityQueue[tuple[int, int, int, Any, Any]] = queue.PriorityQueue()
         self._order = itertools.count()
         self._generation = 0
@@ -89,7 +87,7 @@ class JournalWorker(QObject):
         self._thread = threading.Thread(target=self._work, name="timeline", daemon=True)
         self._thread.start()
 
-    def ask(self, priority: Priority, query: Callable[[JournalReader], T], then: Callable[[T], None]) -> None:
+    def run(self, priority: Priority, query: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `query` in the thread, then call `then` with the result, or `failed` with the error, on the loop."""
         self._jobs.put((priority, next(self._order), self._generation, query, then))
 
@@ -132,7 +130,7 @@ class JournalWorker(QObject):
                 continue
             token = is_cancelled.set(giving_way(partial(self._is_cancelled, generation), self._called.emit))
             try:
-                answer = (generation, then, query(self._file.reader()))
+                answer = (generation, then, query())
             except (*FAILURES, PatternError) as error:
                 answer = (generation, self._failed, error)
             except Exception as error:  # noqa: BLE001 - raised again on the loop, so that the thread continues
@@ -141,14 +139,27 @@ class JournalWorker(QObject):
                 is_cancelled.reset(token)
             with suppress(RuntimeError):  # Qt has shut down and deleted this object
                 self._answered.emit(answer)
-        self._file.close()
+        self._finish()
         with suppress(RuntimeError):
             self._ended.emit()
+
+
+class JournalWorker(Worker):
+    """Runs queries on one file."""
+
+    def __init__(self, path: Path, failed: Callable[[Exception], None]) -> None:
+        file = OpenFile(path)
+        super().__init__(failed, file.close)
+        self.path, self._file = path, file
+
+    def ask(self, priority: Priority, query: Callable[[JournalReader], T], then: Callable[[T], None]) -> None:
+        """Like `run`, for a query that is given the reader."""
+        self.run(priority, lambda: query(self._file.reader()), then)
 
 
 def _raise(error: Exception) -> None:
     raise error
 
 
-_CLOSING: Final[set[JournalWorker]] = set()
+_CLOSING: Final[set[Worker]] = set()
 """Closed workers whose threads still run. Qt objects must not be destroyed in another thread."""

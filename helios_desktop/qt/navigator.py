@@ -47,8 +47,6 @@ class Navigator(QObject):
     """The user asked for the present, so rows and axes that were scrolled or zoomed follow it again."""
     incident_opened = Signal()
     """An incident was opened, perhaps the one that was shown already."""
-    worst_opened = Signal()
-    """The incident that was just opened is the result of `open_worst_incident`."""
     event_reached = Signal(object)
     """The replay was moved to the event with this number."""
     stop_requested = Signal(object)
@@ -266,7 +264,7 @@ class Navigator(QObject):
     async def _seek_event(self, replay: Replay, number: int) -> None:
         if not await replay.seek_event(number):
             self._fail("This event is no longer in the recording: it was deleted by retention.")
-        elif self._is_wanted:
+        elif self._is_wanted and self._next is None:
             self.event_reached.emit(number)
 
     async def _open_with_end(self, path: Path, incident: Incident) -> None:
@@ -282,7 +280,6 @@ class Navigator(QObject):
             return
         if rows:
             worst = max(rows, key=lambda row: (row.severity, row.at_ns))
-            self.worst_opened.emit()
             self._open(ShownIncident(worst.incident, True, worst.last_ns if worst.incident.until_ns is None else None))
         elif not replay.state.reports_replication:
             await replay.seek(replay.last_ns)  # logs have only lanes, which are dimmed after the time that is shown

@@ -48,6 +48,8 @@ class ViewContext(QObject):
     """The user clicked on "Turned off", which opens the subscriptions."""
     file_written = Signal(str, object)
     """The user has saved a file: the sentence that says so, and its `Path`."""
+    notes_changed = Signal()
+    """The user has added, changed or deleted a bookmark."""
     incident_changed = Signal()
     """The window shows another incident, or none."""
     story_changed = Signal()

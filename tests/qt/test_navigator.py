@@ -155,7 +155,8 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
 ) -> None:
     def chosen() -> tuple[int | None, str]:
         panel, shown = window.panels.timeline, window.panels.inspector.shown
-        return panel.incidents.number_at(panel.incident_list.currentIndex()), "" if shown is None else shown.type
+        row = panel.rows.current
+        return row.event if row else None, "" if shown is None else shown.type
 
     assert story.monitor.history is not None
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))

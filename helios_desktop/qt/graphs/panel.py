@@ -69,9 +69,8 @@ class GraphsPanel(GraphCanvas):
         self._settled.start()
 
     def _announce_range(self) -> None:
-        # The list beside an incident still has the other incidents.
-        selected = self.range.selected if self.focus is None else None
-        if selected != self._announced:
+        selected = self.range.selected
+        if selected != self._announced and self.focus is None:  # the rows stay while the user steps through them
             self._announced = selected
             self.range_selected.emit(None if selected is None else tuple(round(at_s * NS) for at_s in selected))
 

@@ -64,6 +64,11 @@ class VisibleRange(QObject):
         is_short = self.recorded[1] - self.recorded[0] <= self.length_s
         return EVERYTHING if is_short else self.length_s
 
+    @property
+    def has_chosen_length(self) -> bool:
+        """Whether it follows with a length that the user has chosen, and that leaves something out."""
+        return self._room_s is None and self.selected is None and self.shown_length_s != EVERYTHING
+
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds."""
         self._settings.setValue(_SETTING, length_s)

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QDialog, QWidget
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.notes_controller import NotesController
@@ -27,7 +28,7 @@ _FILTERS: Final = (
 class HistoryController:
     """The actions for recordings and bookmarks.
 
-    selected: returns the number of the selected event
+    selected: returns the selected row
     saved:    is called with each recording that the user saved
     """
 
@@ -39,7 +40,7 @@ class HistoryController:
         view: ViewContext,
         history: HistoryBar,
         *,
-        selected: Callable[[], int | None],
+        selected: Callable[[], Row | None],
         say: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
@@ -47,8 +48,9 @@ class HistoryController:
         self._selected, self._say = selected, say
         self._is_opening = False
         self.notes_controller = NotesController(
-            window, tasks, view, say=say, changed=history.reload, go=self.go_to_note
+            window, tasks, view, say=say, changed=view.notes_changed.emit, go=self.go_to_note
         )
+        view.notes_changed.connect(history.reload)
         self.saving = SaveController(window, tasks, view, say, saved)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -129,10 +131,12 @@ class HistoryController:
             dialog.deleteLater()
 
     def _bookmark(self) -> None:
-        if (story := self._view.story) is not None:
+        if (row := self._selected()) is not None:
+            self.notes_controller.bookmark(row.event, (row.at_ns, None))
+        elif (story := self._view.story) is not None:
             self.notes_controller.bookmark(None, story.span_ns)
         else:
-            self.notes_controller.bookmark(self._selected(), self.history.selected_range)
+            self.notes_controller.bookmark(None, self.history.selected_range)
 
     def _save(self) -> None:
         self.saving.save_recording(self.history.selected_range, self.history.shown_range, self._view.story)

@@ -145,7 +145,7 @@ class NotesController:
         elif self.list.isVisible():
             self._tasks.start(self._load(self._path))
 
-    def bookmark(self, event: int | None, span: tuple[int, int] | None) -> None:
+    def bookmark(self, event: int | None, span: tuple[int, int | None] | None) -> None:
         """Ask for a text and save it for the event; without one for the range, and otherwise for the time."""
         self._start(partial(self._bookmark, event, span))
 
@@ -172,7 +172,7 @@ class NotesController:
             if self._asking is asking:
                 self._asking = None
 
-    async def _bookmark(self, number: int | None, span: tuple[int, int] | None) -> None:
+    async def _bookmark(self, number: int | None, span: tuple[int, int | None] | None) -> None:
         source, path = self._view.source, self._path
         if source is None or path is None:
             self._say(_NOT_RECORDED)

@@ -143,10 +143,10 @@ class DetailsPage(QWidget):
         action.changed.connect(follow)
         follow()
 
-    def message(self, key: str, text: str) -> tuple[str, str]:
+    def message(self, key: str, text: str, *, is_open: bool = False) -> tuple[str, str]:
         """Return the link that opens and closes a raw message, and its HTML while it is open."""
         self._messages[key] = text
-        shown = "" if key != self.opened else message_html(text, _COPY + key, self._view.theme)
+        shown = "" if key != self.opened and not is_open else message_html(text, _COPY + key, self._view.theme)
         return _RAW + key, shown
 
     def clock_text(self, at_ns: int) -> str:
@@ -335,6 +335,11 @@ class DetailsText(QTextBrowser):
 def paragraph(strong: str, text: str = "") -> str:
     """Return a paragraph that begins with emphasized text."""
     return f"<p>{_emphasized(strong, text)}</p>"
+
+
+def link_line(text: str, link: str) -> str:
+    """Return a paragraph that is a link."""
+    return f'<p><a class="source" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
 
 
 def section(title: str, *body: str) -> str:

@@ -1,4 +1,4 @@
-"""One event: what it means, what else happened at that time, and the messages that show it."""
+"""One row of the timeline: the message as it arrived, what it means, and what else happened at that time."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -13,15 +13,16 @@ from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEven
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.export.timeline_row import event_words
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.change_text import change_sentence
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import explanation
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
+    clock_style,
     date_time_text,
     duration_text,
     signed_text,
@@ -33,10 +34,12 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.timeline.row import Row, event_row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
     lines,
+    link_line,
     paragraph,
     section,
     steps,
@@ -52,6 +55,7 @@ _RETRY_S: Final = 0.3
 """A live journal has an event within a quarter of a second."""
 _OWN_MESSAGE: Final = "message"
 _EVENT: Final = "event:"
+_INCIDENT: Final = "incident:"
 _RELATIONS: Final = {
     Relation.BASIS: "(cause)",
     Relation.CONSEQUENCE: "(consequence)",
@@ -66,17 +70,23 @@ class EventDetails(DetailsPage):
     """Shows the event given by `show_event` until another is selected, even if memory no longer has it.
 
     find_older: returns events that memory no longer has
+    incidents:  returns those of the cluster
     """
 
     event_activated = Signal(object)
     """The number of another event, which the user wants to see."""
 
     def __init__(
-        self, view: ViewContext, tasks: Tasks, find_older: Callable[[int], Event | None] = lambda _number: None
+        self,
+        view: ViewContext,
+        tasks: Tasks,
+        find_older: Callable[[int], Event | None] = lambda _number: None,
+        incidents: Callable[[], Sequence[Incident]] = tuple,
     ) -> None:
         super().__init__(view, "Event")
         self._tasks = tasks
-        self._find_older = find_older
+        self._find_older, self._incidents = find_older, incidents
+        self._row: Row | None = None
         self._number: int | None = None
         self._event: Event | None = None
         self._recorded_related: Sequence[RelatedEvent] = ()
@@ -88,12 +98,19 @@ class EventDetails(DetailsPage):
         """The event that is shown."""
         return self._event
 
-    def show_event(self, number: int | None) -> None:
-        """Show the event of this number; nothing if it is None or unknown."""
+    @property
+    def row(self) -> Row | None:
+        """The row that is shown."""
+        if self._row is None and self._number is not None and self._event is not None:
+            return event_row(self._number, self._event)
+        return self._row
+
+    def show_event(self, number: int | None, row: Row | None = None) -> None:
+        """Show the event of this number, in the words of its row. A row can be without an event."""
         if self._loading is not None:
             self._loading.cancel()
-        self._number, self._recorded_related, self._loading, self.opened = number, (), None, _OWN_MESSAGE
-        self.subject = f"{number}"
+        self._number, self._recorded_related, self._loading, self.opened = number, (), None, ""
+        self._row, self.subject = row, f"{number} {row and row.key}"
         self._event = self._from_memory()
         if self._event is None and number is not None:
             self._event = self._find_older(number)
@@ -119,24 +136,43 @@ class EventDetails(DetailsPage):
     def make_body(self) -> str:
         """Return the sections."""
         event = self._event = self._from_memory() or self._event  # a later report can complete it
-        if event is None:
+        if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
-        view = self._view
-        strong, rest = (part.rstrip(".") for part in event_words(event, {}))
-        self.title = strong.rstrip(",.:;")
+        view, rest = self._view, row.rest.rstrip(".")
+        self.title = row.subject.rstrip(",.:;")
         name = next((member for member in view.state.members if rest.startswith(member)), "")
-        at = time_text(event.at_ns, view.times, digits=3, with_zone=True)
+        at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
+        head = paragraph(as_sentence(rest, name)) if rest else ""
+        head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
+        during = section("During", self._during(row.at_ns))
+        if event is None:
+            return head + during
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
+        own = as_quoted(event.observation, view.state.names_by_id)
+        is_message = own.kind in {Kind.FRAME, Kind.REST, Kind.LOG}
         return "".join(
             (
-                paragraph(as_sentence(rest, name) if rest else "", at),
+                head,
+                section(
+                    "The message as it arrived",
+                    self.message(_OWN_MESSAGE, own.text, is_open=True)[1] if is_message else "",
+                ),
+                during,
                 section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
                 section("Related events", self._related(event)),
-                section("Evidence", *self._evidence(event)),
+                section("Evidence", *self._evidence(event, own if is_message else None)),
                 section("Time and source", self._facts(event)),
             )
+        )
+
+    def _during(self, at_ns: int) -> str:
+        lasting = {incident.key for incident in self._view.state.open_incidents}
+        return "".join(
+            link_line(self._view.names.shorten(one.text()), f"{_INCIDENT}{one.opened_ns}")
+            for one in self._incidents()
+            if one.since_ns <= at_ns and (one.key in lasting or at_ns <= (one.until_ns or 0))
         )
 
     def _advice(self, event: Event) -> list[Step]:
@@ -168,15 +204,17 @@ class EventDetails(DetailsPage):
             )
         return lines([_related_line(event, related_event) for related_event in found], 64)
 
-    def _evidence(self, event: Event) -> list[str]:
+    def _evidence(self, event: Event, above: Observation | None) -> list[str]:
         view = self._view
         sentences = " ".join(filter(None, (origin_text(event, view.state.server), happened_text(event, view.times))))
         found = []
-        messages = {_OWN_MESSAGE: event.observation}
+        messages = {"own": event.observation}
         messages |= {f"{number}": observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
         keys: dict[Observation, str] = {}
         for key, observation in messages.items():
             keys.setdefault(as_quoted(observation, view.state.names_by_id), key)
+        if above is not None:
+            del keys[above]
         for observation, key in keys.items():
             is_line = observation.kind is Kind.LOG
             link, below = ("", "") if is_line else self.message(key, observation.text)
@@ -207,6 +245,9 @@ class EventDetails(DetailsPage):
     def _follow_link(self, link: str) -> None:
         if link.startswith(_EVENT):
             self.event_activated.emit(int(link.removeprefix(_EVENT)))
+        for incident in self._incidents():
+            if link == f"{_INCIDENT}{incident.opened_ns}":
+                self._view.navigator.open_incident(incident)
 
 
 def _read_related(path: Path, number: int) -> Sequence[RelatedEvent] | None:
@@ -221,6 +262,6 @@ def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
     other = related.event
     offset_ns = other.at_ns - event.at_ns
-    strong, text = event_words(other, {})
+    strong, text = change_sentence(other)
     text = " ".join(filter(None, (text, _RELATIONS[related.relation])))
     return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{related.number}")

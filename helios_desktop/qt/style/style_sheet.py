@@ -57,6 +57,13 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
 QPushButton[kind="quiet"] { background: transparent; color: ${text_secondary}; }
 QPushButton[kind="quiet"]:hover { background: ${dialog_button}; color: ${text}; }
+QPushButton[kind~="chip"] {
+    background: transparent; border: 1px solid ${mark}; border-radius: 12px; padding: 0 7px; min-height: 22px;
+}
+QPushButton[kind="empty chip"] { color: ${text_tertiary}; }
+QPushButton[kind~="chip"]:hover { background: ${dialog_button}; }
+QPushButton[kind~="chip"]:checked { background: ${accent_fill}; color: ${on_accent}; border-color: ${accent}; }
+QPushButton[kind~="chip"]:focus { border: 2px solid ${accent}; padding: 0 6px; }
 QPushButton[kind="back"] {
     background: transparent; color: ${text}; padding: 0; min-height: 14px; text-decoration: underline;
 }
@@ -109,7 +116,7 @@ QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
-QTreeView[kind="timeline"], QListView[kind="timeline"] { border: none; }
+QListView[kind="timeline"] { border: none; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }
 QPushButton[kind="segment"] {

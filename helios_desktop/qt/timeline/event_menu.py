@@ -1,32 +1,30 @@
 """What can be done with the selected events: filter by them, and copy them as text, JSON or raw message."""
 
 from collections.abc import Callable, Iterable
-from datetime import UTC
 from functools import partial
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QMenu, QWidget
 
 from helios_desktop.core.export.event_json import event_record, json_line
-from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import as_quoted
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.commands import shown_keys
-from helios_desktop.qt.timeline.incident_list import IncidentList
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.timeline.model import TimelineModel
+from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
     """Copies the selected rows in their order, or calls `say` with the reason why that is impossible."""
 
-    def __init__(self, view: ViewContext, rows: IncidentList, say: Callable[[str], None]) -> None:
-        self._view = view
-        self._list = rows
-        self._say = say
+    def __init__(
+        self, rows: RowList, model: TimelineModel, read: Callable[[int], Event | None], say: Callable[[str], None]
+    ) -> None:
+        self._list, self._model, self._read, self._say = rows, model, read, say
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the copy commands of the main menu."""
@@ -43,7 +41,7 @@ class EventCopier:
 
     def text(self) -> None:
         """Copy the rows as text."""
-        self._copy(row.as_text(UTC if self._view.times is TimeStyle.UTC else None) for row in self._rows())
+        self._copy(map(self._model.text_of, self._rows()))
 
     def json(self) -> None:
         """Copy all details of each event, one JSON object per line."""
@@ -54,10 +52,10 @@ class EventCopier:
         self._copy(filter(None, (as_quoted(event.observation, {}).text for event in self._events())))
 
     def _events(self) -> list[Event]:
-        return [row.event for row in self._rows() if row.event is not None]
+        return [event for row in self._rows() if row.event is not None and (event := self._read(row.event))]
 
-    def _rows(self) -> list[TimelineRow]:
-        rows = self._list.rows(only_selected=True)
+    def _rows(self) -> list[Row]:
+        rows = self._list.selected_rows()
         if not rows:
             self._say("Nothing to copy: select a row first.")
         return rows
@@ -68,41 +66,41 @@ class EventCopier:
             copy_to_clipboard(text)
 
 
-def filter_choices(event_filter: EventFilter, event: Event) -> list[tuple[str, EventFilter]]:
-    """Return the filters that a right click on an event offers, with their names."""
+def filter_choices(event_filter: EventFilter, row: Row) -> list[tuple[str, EventFilter]]:
+    """Return the filters that a right click on a row offers, with their names."""
     choices = []
-    if event.node:
-        node = frozenset({event.node})
+    for name in row.nodes:
+        node = frozenset({name})
         choices += [
-            (f"Only {event.node}", replace(event_filter, nodes=node)),
-            (f"Not {event.node}", replace(event_filter, hidden_nodes=event_filter.hidden_nodes | node)),
+            (f"Only {name}", replace(event_filter, nodes=node)),
+            (f"Not {name}", replace(event_filter, hidden_nodes=event_filter.hidden_nodes | node)),
         ]
-    types = frozenset({event.type})
+    types = frozenset({row.type})
     choices += [
-        (f"Only {event.type}", replace(event_filter, types=types, hidden_types=frozenset())),
-        (f"Not {event.type}", replace(event_filter, hidden_types=event_filter.hidden_types | types)),
+        (f"Only {row.type}", replace(event_filter, types=types, hidden_types=frozenset())),
+        (f"Not {row.type}", replace(event_filter, hidden_types=event_filter.hidden_types | types)),
     ]
-    if event.observer and event.observer != event.node:
-        source = frozenset({event.observer})
-        choices.append((f"Only from {event.observer}", replace(event_filter, observers=source)))
+    if row.observer and row.observer not in row.nodes:
+        source = frozenset({row.observer})
+        choices.append((f"Only from {row.observer}", replace(event_filter, observers=source)))
     return [
         *choices,
-        ("Since here", replace(event_filter, since_ns=event.at_ns)),
-        ("Until here", replace(event_filter, until_ns=event.at_ns + 1)),
+        ("Since here", replace(event_filter, since_ns=row.at_ns)),
+        ("Until here", replace(event_filter, until_ns=row.at_ns + 1)),
     ]
 
 
 def event_menu(
-    event: Event | None,
+    row: Row,
     copier: EventCopier,
     event_filter: EventFilter,
     choose: Callable[[EventFilter], None],
     parent: QWidget,
 ) -> QMenu:
-    """Return what a right click offers on a row with this event, or without one."""
+    """Return what a right click offers on a row."""
     menu = QMenu(parent)
     menu.aboutToHide.connect(menu.deleteLater)
-    for text, other in () if event is None else filter_choices(event_filter, event):
+    for text, other in filter_choices(event_filter, row):
         menu.addAction(text.replace("&", "&&"), partial(choose, other))
     if event_filter != EventFilter():
         menu.addAction("Clear the filter", partial(choose, EventFilter()))

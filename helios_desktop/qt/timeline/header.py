@@ -1,39 +1,30 @@
-"""The header of the timeline: its views, and the filter as text, which menus and buttons change as well."""
+"""The header of the timeline: its chips, and the filter as text, which menus and buttons change as well."""
 
-from enum import StrEnum
+from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QPoint, QStringListModel, Qt, QTimer, Signal
 from PySide6.QtGui import QFocusEvent, QFont, QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWidget
+from PySide6.QtWidgets import QApplication, QCompleter, QHBoxLayout, QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
-from helios_desktop.qt.style.measures import MARGIN, measures_for
-from helios_desktop.qt.timeline.changes import CHANGE_TYPES
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, show_kind, show_tip
+from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind, show_tip
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
-_MAX_FIELD_PX: Final = 300
-_MIN_FIELD_PX: Final = 120
-_WORDS_FROM_PX: Final = 680
-"""In less room, as beside the side panel of a small window, buttons with a symbol have no text."""
-
-
-class Tab(StrEnum):
-    """What the timeline lists."""
-
-    TIMELINE = "timeline"
-    INCIDENTS = "incidents"
-    ALL = "all"
+_WORDS_FROM_PX: Final = 980
+"""In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
 
 
 class _FilterField(SearchField):
@@ -59,28 +50,24 @@ class _FilterField(SearchField):
 
 
 class TimelineHeader(QWidget):
-    """`filter` is what the text says."""
+    """`filter` is what the text says. Its field is in a second line, which is shown only while it is needed."""
 
-    tab_changed = Signal()
-    filter_changed = Signal()
-    export_requested = Signal()
+    changed = Signal()
+    """The filter has changed, or the chips that are chosen."""
     left = Signal()
     """The user pressed a key that leads to the list."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._tab = Tab.TIMELINE
-        self._has_error = False
+        self._has_error = self._has_message = False
         self._is_typing = False
         self.filter = EventFilter()
         self.new_incidents = 0
-        """How many of the incidents the user has not seen yet."""
-        self.tabs = {
-            Tab.TIMELINE: FlatButton("Timeline"),
-            Tab.INCIDENTS: FlatButton("Incidents"),
-            Tab.ALL: FlatButton("All messages"),
-        }
+        self.chips = Chips()
+        self.news = FlatButton("", "warning")
+        """Leads to the incidents that the user has not seen yet."""
+        self._title, self._search_line = make_label("Timeline"), QWidget()
         self.message = ElidedLabel("faint")
         self.search_button = FlatButton("Filter", "search")
         self.search = _FilterField()
@@ -95,18 +82,10 @@ class TimelineHeader(QWidget):
         self._apply_theme()
         self._show_filter()
 
-    @property
-    def tab(self) -> Tab:
-        """The view that is shown."""
-        return self._tab
-
-    def choose_tab(self, tab: Tab) -> None:
-        """Show another view."""
-        if tab is not self._tab:
-            self._tab = tab
-            self.tabs[tab].setChecked(True)
-            self._apply_theme()
-            self.tab_changed.emit()
+    def clear(self) -> None:
+        """Remove the filter, and choose no chip."""
+        self.choose(EventFilter())
+        self.chips.choose()
 
     def choose(self, event_filter: EventFilter) -> None:
         """Filter by this, and write it into the search field."""
@@ -128,29 +107,37 @@ class TimelineHeader(QWidget):
 
     def show_message(self, sentence: str, *, is_error: bool = False) -> None:
         """Write a sentence beside the search field, "" for none."""
-        self._has_error = is_error
+        self._has_error, self._has_message = is_error, bool(sentence)
         self.message.show_line(sentence)
         show_kind(self.message, "problem" if is_error else "faint")
+        self._show_filter()
 
-    def show_count(self, text: str) -> None:
-        """Write how many rows match, unless an error is shown."""
-        if not self._has_error:
-            self.show_message(text)
+    def show_counts(self, counts: Mapping[RowKind, int], listed: Collection[RowKind], problem: str) -> None:
+        """Write how many rows match, or a problem. A kind that is left out is still being counted."""
+        self.chips.show_counts(counts)
+        if problem:
+            self.show_message(problem, is_error=True)
+        elif self.filter != EventFilter() and not self._has_error:
+            count = sum(counts.get(kind, 0) for kind in listed)
+            more = sum(counts.get(kind, 0) for kind in RowKind if kind not in listed)
+            text = f"{count_text(count)} {'match' if count == 1 else 'matches'}"
+            text += f", and {count_text(more)} in other kinds of rows" if more else ""
+            self.show_message(text if all(kind in counts for kind in listed) else "Searching…")
 
-    def show_incidents(self, count: int) -> None:
-        """Write the number of incidents into their tab."""
-        new = f" ({count_text(self.new_incidents)} new)" if self.new_incidents else ""
-        self.tabs[Tab.INCIDENTS].show_parts("Incidents", "dot" if new else "", count_text(count) + new)
-        self._show_filter()  # the first status says whether there are nodes or members
+    def show_new_incidents(self, count: int) -> None:
+        """Write how many incidents the user has not seen yet."""
+        self.new_incidents = count
+        self.news.setText(f"{count_text(count)} new")
+        self.news.setAccessibleName(count_text(count, "new incident"))
+        show_tip(self.news, self.news.accessibleName())
+        self.news.setVisible(count > 0)
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
-        if event_filter.types and not event_filter.types & (INCIDENT_TYPES | CHANGE_TYPES):
-            self.choose_tab(Tab.ALL)
-        self.show_message("")
-        self._show_filter()
+        if has_changed or self._has_error:
+            self.show_message("")
         if has_changed:
-            self.filter_changed.emit()
+            self.changed.emit()
 
     def _apply_text(self) -> None:
         self._typing.stop()
@@ -175,9 +162,8 @@ class TimelineHeader(QWidget):
             self._completer.complete()
 
     def _blurred(self) -> None:
-        # The list of completions also takes the focus.
-        popup = self._completer.popup()
-        self._is_typing = popup is not None and popup.isVisible()
+        # The list of completions and the menu of nodes also take the focus.
+        self._is_typing = QApplication.activePopupWidget() is not None
         self._show_filter()
 
     def _leave(self) -> None:
@@ -187,10 +173,7 @@ class TimelineHeader(QWidget):
     def _show_filter(self) -> None:
         """Show the search field while it has a text or the focus, and the node that is selected."""
         nodes = self.filter.nodes or frozenset()
-        has_more = replace(self.filter, nodes=None) != EventFilter() or len(nodes) > 1
-        is_open = has_more or self._is_typing
-        self.search.setVisible(is_open)
-        self.search_button.setVisible(not is_open)
+        self._search_line.setVisible(self.filter != EventFilter() or self._is_typing or self._has_message)
         noun = "members" if self._view.state.server == "member" else "nodes"
         text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
         self.nodes.show_parts(self._view.names.of(text), "")
@@ -211,50 +194,46 @@ class TimelineHeader(QWidget):
 
     def _apply_theme(self) -> None:
         theme, px = self._view.theme, measures_for(self.window().width()).body
-        for tab, button in self.tabs.items():
-            is_shown = tab is self._tab
-            button.set_font_size(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
-            button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in (self.search_button, self.nodes, self.export, self.more_graphs):
+        self._title.setFont(ui_font(px, QFont.Weight.DemiBold))
+        self.news.set_colours(theme.warning, theme.text_tertiary, theme.accent)
+        for button in (self.search_button, self.nodes, self.export, self.more_graphs, self.chips.more):
             button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
-        has_words = self.width() >= _WORDS_FROM_PX
+        has_words = self.width() >= scaled(_WORDS_FROM_PX)
+        self._title.setVisible(has_words)
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
             button.show_parts(button.accessibleName() if has_words else "", symbol)
             show_tip(button, "" if has_words else button.accessibleName())
         self._apply_theme()
 
     def _build(self) -> None:
-        row = QHBoxLayout(self)
-        row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
-        row.setSpacing(4)
-        group = QButtonGroup(self)
-        for button in self.tabs.values():
-            button.setCheckable(True)
-            group.addButton(button)
-            row.addWidget(button)
-        self.tabs[self._tab].setChecked(True)
-        row.addWidget(self.message, 2)
-        for control in (self.search_button, self.search, self.nodes, self.export, self.more_graphs):
-            row.addWidget(control, 3 if control is self.search else 0)
-        self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
+        column, first, second = QVBoxLayout(self), QHBoxLayout(), QHBoxLayout(self._search_line)
+        column.setContentsMargins(OUTDENT, 1, MARGIN - PADDING, 1)
+        column.setSpacing(0)
+        column.addLayout(first)
+        column.addWidget(self._search_line)
+        self._title.setContentsMargins(0, 0, 12, 0)
+        for part in (self._title, self.chips, self.news, self.search_button, self.export, self.more_graphs):
+            first.addWidget(part, int(part is self.chips))
+        second.setContentsMargins(0, 2, 0, 2)
+        second.setSpacing(PADDING)
+        for part in (self.search, self.nodes, self.message):
+            second.addWidget(part, int(part is not self.nodes))
+        self.news.hide()
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):
             named.setAccessibleName(named.text())
         self.search.setPlaceholderText("node:node1 type:leader_change election")
         self.search.setAccessibleName("Filter the timeline")
-        self.search.setMinimumWidth(_MIN_FIELD_PX)
-        self.search.setMaximumWidth(_MAX_FIELD_PX)
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)
 
     def _connect(self) -> None:
-        for tab, button in self.tabs.items():
-            button.clicked.connect(lambda _is_checked, tab=tab: self.choose_tab(tab))
+        self.chips.changed.connect(self.changed)
         self.search_button.clicked.connect(self.focus_search)
         self.search.textEdited.connect(self._typed)
         self.search.textChanged.connect(lambda text: self._typing.start() if not text else None)
@@ -263,7 +242,6 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._blurred)
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
-        self.export.clicked.connect(self.export_requested)
         self._view.appearance_changed.connect(self._apply_theme)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 

@@ -1,58 +1,66 @@
-"""The timeline: incidents and changes, only incidents, or all messages, filtered by one text."""
+"""The timeline: the rows that chips, text and time range select, newest first."""
 
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
 
 from msgspec.structs import replace
-from PySide6.QtCore import QModelIndex, QPoint, Qt, QTimer, Signal
-from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
+from PySide6.QtCore import QPoint, Qt, QTimer, Signal
+from PySide6.QtWidgets import QVBoxLayout, QWidget
 
-from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import count_text, row_time_text
-from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.model.formatting import clock_style, count_text
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.timeline.changes import MAX_KEPT
+from helios_desktop.qt.event_rows import FAILURES, OpenFile
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
-from helios_desktop.qt.timeline.header import Tab, TimelineHeader
-from helios_desktop.qt.timeline.incident_list import IncidentList
-from helios_desktop.qt.timeline.incident_model import IncidentModel
+from helios_desktop.qt.timeline.header import TimelineHeader
+from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
+from helios_desktop.qt.timeline.model import TimelineModel
+from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.clipboard import say_at_pointer
+
+Span = tuple[int, int]
 
 
 class TimelinePanel(QWidget):
-    """Nothing is done while the panel is hidden. Call `close_files` before the event loop ends."""
+    """Nothing is done while the panel is hidden. Call `close_files` before the event loop ends.
 
-    event_activated = Signal(object)
-    """The user selected an event: its number, which has 64 bits."""
-    inspect_requested = Signal(object)
-    """The user pressed Enter on an event, which the inspector should show."""
-    pointed = Signal(object)
-    """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
+    page:       the rows that are loaded
+    is_loading: another page is on its way
+    """
 
-    def __init__(self, view: ViewContext, tasks: Tasks, visible_ns: Callable[[], tuple[int, int] | None]) -> None:
-        """Create the panel. `visible_ns` returns the time range of the graphs, None if there is none."""
+    row_opened = Signal(object)
+    """The user wants to see this `Row`."""
+
+    def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], Span | None]) -> None:
+        """Create the panel. `chosen_ns` returns the range of the graphs if the user has chosen its length."""
         super().__init__()
-        self._view = view
-        self._tasks = tasks
+        self._view, self._tasks, self._chosen_ns = view, tasks, chosen_ns
         self.header = TimelineHeader(view)
-        self.incidents = IncidentModel(view, self)
-        self.incident_list = IncidentList(view, self.incidents)
-        self._range_ns: tuple[int, int] | None = None
-        self._wanted: int | None = None  # the event to select as soon as it has a row
-        self._visible_ns = visible_ns
-        self._copier = EventCopier(view, self.incident_list, say_at_pointer)
-        self._list_layout = QVBoxLayout()
+        self.model = TimelineModel(view)
+        self.rows = RowList(view, self.model)
+        self.page, self.is_loading = Page(), False
+        self._copier = EventCopier(self.rows, self.model, self.read, self.header.show_message)
+        self._origin: tuple[Path | None, ClusterSource | None] = None, None
+        self._loader: Loader | None = None
+        self._file: OpenFile | None = None
+        self._selected_ns: Span | None = None
+        self._following_ns: Span | None = None
+        self._asked: Query | None = None
+        self._periodic: int | None = None  # their count, which comes after the page
+        self._problem = ""
+        self._has_page = self._is_behind = self._is_opening = self._is_showing = False
         self._build()
         self._connect()
-
-    # For the window
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the commands that work anywhere in the window."""
@@ -80,162 +88,216 @@ class TimelinePanel(QWidget):
             *self._copier.create_actions(),
         )
 
-    def show_source(self, selected: int | None = None) -> None:
-        """Show the events of another cluster or replay."""
-        source = self._view.source
-        self.header.show_message("")
-        self._wanted = selected
-        self.incidents.show_source(source)
-        self._show_filter()
+    @property
+    def query(self) -> Query:
+        """What chips, text and time range select. Times in the text take the place of the range."""
+        chosen, span_ns = self.header.filter, self._selected_ns or self._following_ns
+        if span_ns is not None and chosen.since_ns is None and chosen.until_ns is None:
+            has_end = self._selected_ns is not None or self._view.is_replay
+            chosen = replace(chosen, since_ns=span_ns[0], until_ns=span_ns[1] if has_end else None)
+        return Query(self.header.chips.kinds, chosen)
+
+    def incidents(self) -> Sequence[Incident]:
+        """Return all incidents, oldest first, also those that the filter hides."""
+        return self.page.incidents
+
+    def read(self, number: int) -> Event | None:
+        """Return an event from memory or from the file; None if it was deleted."""
+        live = self._origin[1]
+        event = None if live is None else live.log.get(number)
+        if event is None and self._file is not None:
+            with suppress(*FAILURES):
+                event = self._file.reader().event(number)
+        return event
+
+    def show_source(self) -> None:
+        """Show the rows of the view's cluster. They are the same for its present and its past."""
+        if self._origin != self._wanted_origin():
+            self.page = Page()
+            self.model.show(())
+            self.reload()
 
     def reload(self) -> None:
-        """Show events that were added before the first one."""
-        self.incidents.show_source(self._view.source)
-
-    def show_range(self, span_ns: tuple[int, int] | None) -> None:
-        """List only the time range that was selected on the graphs; None for no limit."""
-        self._range_ns = span_ns
-        self._show_filter()
-
-    def _follow_replay(self) -> None:
-        if self.incident_list.isVisible():
-            self._update_rows()
-
-    def select(self, number: int) -> None:
-        """Select this event, for example because it was selected on a graph."""
-        if not self.incident_list.select(number):
-            self._wanted = number
-            self.header.choose_tab(Tab.ALL)
+        """Read everything again, as is necessary if events were added before the first one."""
+        self._origin, self._problem = self._wanted_origin(), ""
+        self._open(self._origin[0])
 
     def refresh(self) -> None:
-        """Show what arrived."""
+        """Show what has arrived."""
         if not self.isVisible():
             return
-        view = self._view
-        # Messages arrive so fast that a selected one would leave the view.
-        is_reading = self.header.tab is Tab.ALL and self.incident_list.selectionModel().hasSelection()
-        is_held = view.is_paused or ((self.incident_list.is_scrolled or is_reading) and not view.is_replay)
-        if not is_held or view.is_past_incident:
-            self._update_rows()
-        self.incident_list.show_unseen(self.incidents.count_unseen() if is_held else 0)
-        self._update_status()
+        if self._origin != self._wanted_origin():
+            self.reload()  # the recording has begun or ended
+        if self._view.incident is None:  # the rows stay while the graphs show an incident
+            self._following_ns = self._chosen_ns()
+        self._is_behind = self.is_loading
+        if self._has_page and not self.is_loading and (self._origin[1] is not None or self.query != self._asked):
+            self._load(Pager.held if self._is_held else Pager.followed)
 
-    def show_only_node(self, node: str) -> None:
-        """Show what concerns this node."""
-        self.header.choose_node(node)
+    def show_range(self, span_ns: Span | None) -> None:
+        """List only the time range that was selected on the graphs; None for no limit."""
+        self._selected_ns = span_ns
+        self._show_query()
 
-    def jump_to_problem(self, step: int) -> None:
-        """Select the next incident (1) or the previous one (-1), or open the newest one (0)."""
-        if self.header.tab is Tab.ALL:
-            self.header.choose_tab(Tab.TIMELINE)
-        self.incident_list.step(step)
+    def scroll_to(self, at_ns: int, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
+        """Bring the rows of a time into view, and select the one that is wanted, if it is listed."""
 
-    def point(self, at_ns: int | None) -> None:
-        """Highlight the row that is nearest to a time under the pointer on a graph; None for none."""
-        if self.header.tab is Tab.ALL:
-            self.incident_list.point(at_ns)
+        def show() -> None:
+            if not self.rows.select(is_wanted):
+                self.rows.scroll_to(at_ns)
 
-    def close_files(self) -> None:
-        """Close the journal. Nothing can be shown after that."""
-        self.incidents.close()
+        self._load(partial(Pager.around, at_ns=at_ns) if self._may_lack(at_ns) else Pager.held, show)
+
+    def select(self, number: int) -> None:
+        """Select the row of an event, for example because it was selected on a graph."""
+        current = self.rows.current
+        if (current is None or current.event != number) and (event := self.read(number)) is not None:
+            self.rows.clearSelection()
+            self.scroll_to(event.at_ns, lambda row: row.event == number)
+
+    def step_to_incident(self, step: int) -> None:
+        """Open the next incident (1) or the previous one (-1), from the selected row or the time of a replay."""
+        view, current = self._view, self.rows.current
+        from_ns = current.at_ns if current is not None else view.now_ns if view.is_replay else None
+        from_ns = from_ns if view.incident is None else view.incident.since_ns
+        found = [one for one in self.incidents() if from_ns is None or (one.since_ns - from_ns) * step > 0]
+        if found:
+            view.navigator.open_incident(found[0 if step > 0 and from_ns is not None else -1])
 
     def open_export(self) -> ExportDialog | None:
         """Open the export dialog; None if there is nothing to export."""
-        source = self._view.source
-        if source is None:
+        if self._view.source is None:
             return None
-        dialog = ExportDialog(self._view, self._tasks, Query(filter=self._filter()), self)
+        dialog = ExportDialog(self._view, self._tasks, self.query, self)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.open()
         return dialog
 
-    def event_menu(self, index: QModelIndex) -> QMenu:
-        """Return what a right click on that row offers."""
-        row = self.incidents.row_at(index)
-        return event_menu(row.event if row else None, self._copier, self.header.filter, self.header.choose, self)
+    def close_files(self) -> None:
+        """Close the journal. Nothing can be shown after that."""
+        for opened in (self._loader, self._file):
+            if opened is not None:
+                opened.close()
+        self._loader = self._file = None
+        self.is_loading = False
 
-    def _filter(self) -> EventFilter:
-        """Return the typed filter. Unless it has times of its own, it gets those of the graphs."""
-        typed = self.header.filter
-        if typed.since_ns is not None or typed.until_ns is not None:
-            return typed
-        if self._range_ns is not None:
-            return replace(typed, since_ns=self._range_ns[0], until_ns=self._range_ns[1])
-        if self.header.tab is Tab.ALL and (visible := self._visible_ns()) is not None:
-            # Whole seconds, so that a moving axis does not start a query per frame.
-            since_ns, until_ns = (at_ns // NS * NS for at_ns in visible)
-            return replace(typed, since_ns=since_ns, until_ns=until_ns + NS if self._view.is_replay else None)
-        return typed
+    # Loading
+
+    def _wanted_origin(self) -> tuple[Path | None, ClusterSource | None]:
+        live = self._view.live
+        source = live or self._view.source
+        return None if source is None else source.history, live
+
+    def _open(self, path: Path | None) -> None:
+        self.close_files()
+        if self._origin != (None, None):
+            self._file = None if path is None else OpenFile(path)
+            self._loader = Loader(path, self._origin[1], self._fail)
+        self._show_query()
+
+    @property
+    def _is_held(self) -> bool:
+        if self._origin[1] is None or not self._has_page:
+            return False
+        # Periodic messages arrive so fast that a selected one would leave the view.
+        is_reading = self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
+        return self._view.is_paused or self.rows.verticalScrollBar().value() > 0 or is_reading or self.page.has_newer
+
+    def _may_lack(self, at_ns: int) -> bool:
+        rows = self.page.rows
+        return (
+            not (self._has_page and rows) or at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
+        )
+
+    def _show_query(self) -> None:
+        """Begin again with the newest rows, or with those next to the opened one."""
+        self._has_page, self._periodic = False, None
+        current = self.rows.current
+
+        def show() -> None:
+            if current is None or not self.rows.select(lambda row: row.key == current.key):
+                self.rows.scrollToTop()
+
+        self._load(Pager.newest, show)
+
+    def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
+        query, zone, shown = self.query, clock_style(self._view.times), self.page if self._has_page else Page()
+        if self._loader is not None:
+            self._asked, self.is_loading = query, True
+            self._loader.update()
+            self._loader.ask(
+                lambda timeline: make(Pager(timeline, query, zone, shown)), partial(self._show, query, then)
+            )
+        if not self._has_page:
+            self._show_status()
+
+    def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
+        self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
+        if self._loader is not None:  # this can take long, so any other job replaces it
+            self._loader.ask(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}), self._show_periodic)
+        self.model.show(page.folded)
+        then()
+        self._is_showing = False
+        self._show_status()
+        if self._is_behind:
+            self.refresh()
+
+    def _show_periodic(self, counts: Counter[RowKind]) -> None:
+        self._periodic = counts[RowKind.PERIODIC]
+        self._show_status()
+
+    def _fail(self, error: Exception) -> None:
+        self.is_loading = False
+        if isinstance(error, PatternError):
+            self.header.show_message(str(error), is_error=True)
+            self.page, self._has_page = Page(incidents=self.page.incidents), False
+            self.model.show(())
+            self._show_status()
+            return
+        self._problem = f"Cannot read older events: {error}."
+        if self._origin[1] is not None and self._file is not None:
+            self._problem += " Showing only those in memory."
+            self._open(None)
+        self._show_status()
+
+    def _show_status(self) -> None:
+        page, query = self.page, self.query
+        counts = {kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page}
+        if self._periodic is not None:
+            counts[RowKind.PERIODIC] = self._periodic
+        self.header.show_counts(counts, query.listed_kinds, self._problem)
+        unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} new" if page.unseen else ""
+        self.rows.show_others("Newest rows" if page.has_newer else unseen, has_older=page.has_older)
+        if self._loader is None:
+            notice = "Not connected."
+        elif not self._has_page:
+            notice = "Searching…" if self.is_loading else ""
+        elif query == Query():
+            notice = "Waiting for the first message."
+        else:
+            has_range = query.filter.since_ns is not None or query.filter.until_ns is not None
+            notice = "No rows match in this time range." if has_range else "No rows match."
+        self.rows.show_notice("" if page.rows else notice)
+        if self._view.times is not clock_style(self._view.times):
+            self.rows.viewport().update()  # the times are ages
 
     # Slots
 
-    def _update_rows(self) -> None:
-        self.incidents.refresh()
-        if not self.incidents.messages.is_searching:  # a fast replay would cancel every query
-            self.incidents.show_filter(self._filter(), self.header.tab)
-
-    def _show_filter(self) -> None:
-        self.incidents.show_filter(self._filter(), self.header.tab)
-        self.incident_list.expand_matches()
-        self._update_status()
-
-    def _rows_changed(self) -> None:
-        if self._wanted is not None and self.incidents.entry_of(self._wanted) is not None:
-            wanted, self._wanted = self._wanted, None
-            self.incident_list.select(wanted)
-        self._update_status()
-
-    def _update_status(self) -> None:
-        """Write what limits the rows beside the search field."""
-        header, count = self.header, len(self.incidents.entries)
-        header.show_incidents(self.incidents.total)
-        self.incident_list.show_notice("" if count else self._incident_notice())
-        if self.incidents.is_searching:
-            text = "searching…"
-        elif header.tab is Tab.ALL and self.incidents.is_limited:
-            text = f"newest {count_text(count)}; zoom in for others"
-        elif self.incidents.is_limited:
-            text = "newest only; see All messages"
-        elif self._range_ns is not None:
-            text = f"{count_text(count)} in the selected range"
-        else:
-            text = "" if header.filter == EVERYTHING else f"{count_text(count)} {'match' if count == 1 else 'matches'}"
-        header.show_count(text)
-
-    def _incident_notice(self) -> str:
-        source = self._view.source
-        if source is None:
-            return "Not connected."
-        if self.incidents.is_searching:
-            return "Searching…"
-        if self.incidents.is_limited:
-            return (
-                f"No match in the newest {count_text(MAX_KEPT)} changes of each kind. "
-                "All messages searches the whole time range of the graphs."
-            )
-        if self.header.tab is Tab.ALL or self._range_ns is not None:
-            found = "No events" if self.header.filter == EVERYTHING else "No events match the filter"
-            return f"{found} in this time range."
-        if self.header.tab is Tab.TIMELINE:
-            is_filtered = self.header.filter != EventFilter()
-            return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
-        if self.incidents.total:
-            return "No incidents match the filter."
-        if self._view.replay is not None and self._view.replay.warnings:
-            return "No incidents, but the logs have warnings."
-        if self._view.health.level is Health.UNKNOWN:
-            return f"Unknown: no {self._view.state.server} has reported the state of the cluster."
-        at_ns, _types = source.log.columns(source.log.first, source.log.first + 1)
-        return (
-            f"No incidents since {row_time_text(int(at_ns[0]), self._view.now_ns, self._view.times)}."
-            if len(at_ns)
-            else ""
-        )
+    def _scrolled(self, value: int) -> None:
+        if self._is_showing or not self._has_page:
+            return
+        bar = self.rows.verticalScrollBar()
+        if value and value >= bar.maximum() - bar.pageStep() and self.page.has_older:
+            self._load(Pager.older)
+        elif not value and self.page.has_newer:
+            self._load(Pager.newer, partial(self.rows.scroll_to, self.page.rows[0].at_ns))
+        elif not value:
+            QTimer.singleShot(0, self, self.refresh)
 
     def _follow_present(self) -> None:
-        self.incident_list.selectionModel().clear()
-        self.incident_list.scrollToTop()
-        self.incidents.refresh()
+        if not self._is_opening:
+            self.rows.selectionModel().clear()
+            self._load(Pager.newest, self.rows.scrollToTop)
 
     def _show_newest(self) -> None:
         if self._view.is_paused:
@@ -243,51 +305,61 @@ class TimelinePanel(QWidget):
         else:
             self._follow_present()
 
-    def _scrolled(self, value: int) -> None:
-        if not value:
-            QTimer.singleShot(0, self, self.refresh)  # the value also changes while the rows are laid out
+    def _show_new_incidents(self) -> None:
+        self._view.open_node(None)
+        self.header.clear()
+        self._view.navigator.go_live()
+
+    def _open_row(self, row: Row) -> None:
+        self._is_opening = True  # an incident that lasts leads to the present, but the rows must stay
+        try:
+            self.row_opened.emit(row)
+        finally:
+            self._is_opening = False
+
+    def _select_incident(self) -> None:
+        shown = self._view.navigator.incident
+
+        def is_its(row: Row | None) -> bool:
+            return bool(shown and row and row.incident and row.incident.key == shown.incident.key)
+
+        if shown is not None and not self._is_opening and not is_its(self.rows.current):
+            self.scroll_to(shown.incident.since_ns, is_its)
+
+    def _show_notes(self) -> None:
+        self._load(Pager.newest)
 
     def _show_menu(self, at: QPoint) -> None:
-        if (index := self.incident_list.indexAt(at)).isValid():
-            self.event_menu(index).popup(self.incident_list.viewport().mapToGlobal(at))
+        if (index := self.rows.indexAt(at)).isValid():
+            row, header = self.model.lines[index.row()].row, self.header
+            event_menu(row, self._copier, header.filter, header.choose, self).popup(
+                self.rows.viewport().mapToGlobal(at)
+            )
 
     def _build(self) -> None:
         column = QVBoxLayout(self)
-        column.setContentsMargins(0, 0, 0, 0)
+        column.setContentsMargins(MARGIN - OUTDENT, 0, 0, 0)  # the background of a row is wider than its text
         column.setSpacing(0)
         column.addWidget(self.header)
-        # The rows have their own margins, because their background is wider than their text.
-        self._list_layout.addWidget(self.incident_list)
-        column.addLayout(self._list_layout, 1)
-        self.setFocusProxy(self.incident_list)
-        # The bottom margin depends on the height, so it must not determine the minimum height.
+        column.addWidget(self.rows, 1)
+        self.setFocusProxy(self.rows)
         self.setMinimumHeight(1)
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        """Show whole rows only."""
-        super().resizeEvent(event)
-        row = measures_for(self.window().width()).row
-        self.header.setFixedHeight(row + 6)
-        height = self.height() - row - 6
-        self._list_layout.setContentsMargins(MARGIN - OUTDENT, 0, 0, max(0, height % row))
-
     def _connect(self) -> None:
-        header, incidents = self.header, self.incident_list
-        header.tab_changed.connect(incidents.scrollToTop)
-        header.tab_changed.connect(self._show_filter)
-        header.filter_changed.connect(self._show_filter)
-        header.export_requested.connect(self.open_export)
+        header, rows, view = self.header, self.rows, self._view
+        header.changed.connect(self._show_query)
+        header.export.clicked.connect(self.open_export)
+        header.news.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
-        self.incidents.layoutChanged.connect(self._rows_changed)
-        self.incidents.change_search.finished.connect(incidents.expand_matches)
-        self.incidents.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
-        incidents.newer.clicked.connect(self._show_newest)
-        incidents.verticalScrollBar().valueChanged.connect(self._scrolled)
-        incidents.pointed.connect(self.pointed)
-        incidents.customContextMenuRequested.connect(self._show_menu)
-        incidents.copy_requested.connect(self._copier.text)
-        incidents.event_activated.connect(self.event_activated)
-        incidents.inspect_requested.connect(self.inspect_requested)
-        self._view.navigator.present_requested.connect(self._follow_present)
-        self._view.navigator.moved.connect(self._follow_replay)
-        self._view.appearance_changed.connect(incidents.viewport().update)
+        rows.newer.clicked.connect(self._show_newest)
+        rows.older.clicked.connect(lambda: self._load(Pager.older))
+        rows.verticalScrollBar().valueChanged.connect(self._scrolled)
+        rows.customContextMenuRequested.connect(self._show_menu)
+        rows.copy_requested.connect(self._copier.text)
+        rows.opened.connect(self._open_row)
+        view.navigator.present_requested.connect(self._follow_present)
+        view.navigator.incident_opened.connect(self._select_incident)
+        view.navigator.moved.connect(lambda: rows.viewport().update())
+        view.notes_changed.connect(self._show_notes)
+        view.appearance_changed.connect(self._show_query)
+        view.appearance_changed.connect(rows.viewport().update)

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.portable import IS_MACOS
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
@@ -19,7 +20,6 @@ from helios_desktop.qt.commands.actions import (
     needs_live_cluster,
 )
 from helios_desktop.qt.shown import AllClusters, File, Live, Past, Paused, StartPage, live_of
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
@@ -104,12 +104,12 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     )
     yield Action(
         "events.incidents",
-        "Show &incidents",
-        panels.timeline.header.tabs[Tab.INCIDENTS].click,
+        "Show outages and &faults",
+        partial(_show_only, panels, RowKind.OUTAGES, RowKind.FAULTS),
         MenuSection.EVENTS,
         "Ctrl+Shift+I",
         needs=needs_data,
-        synonyms="alerts alarms notifications diff what changed",
+        synonyms="incidents alerts alarms notifications diff what changed",
     )
     forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
@@ -128,9 +128,9 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     yield Action(
         "events.errors",
         "Show err&ors",
-        partial(_show_errors, panels),
+        partial(_show_only, panels, RowKind.ERRORS),
         MenuSection.EVENTS,
-        tip="List the errors that servers sent, and the connections that failed",
+        tip="List the errors that servers sent, and the connections that they rejected",
         needs=needs_data,
     )
     yield Action(
@@ -147,14 +147,13 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
 
 
 def _jump(panels: Panels, step: int) -> None:
-    panels.timeline.jump_to_problem(step)
-    panels.timeline.setFocus()  # so that Enter opens the event, and the arrow keys continue from there
+    panels.timeline.step_to_incident(step)
+    panels.timeline.setFocus()  # so that the arrow keys continue from there
 
 
-def _show_errors(panels: Panels) -> None:
-    types = frozenset({"error", "malformed", "connection_lost", "connection_rejected"})
-    panels.timeline.header.choose_tab(Tab.ALL)
-    panels.timeline.header.choose(EventFilter(types=types))
+def _show_only(panels: Panels, *kinds: RowKind) -> None:
+    panels.timeline.header.choose(EventFilter())
+    panels.timeline.header.chips.choose(*kinds)
 
 
 def _toggle_why(panels: Panels) -> None:

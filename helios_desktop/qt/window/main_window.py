@@ -25,6 +25,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt import shown
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import ClusterMenu
@@ -43,7 +44,6 @@ from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import dropped_files
 from helios_desktop.qt.window.actions import action_context, window_actions
@@ -70,7 +70,7 @@ class MainWindow(QMainWindow):
     """
 
     incidents_seen = Signal(object)
-    """The user has opened *Incidents*, or an incident, of this `OpenCluster`."""
+    """The user has asked for the faults, or opened an incident, of this `OpenCluster`."""
 
     def __init__(
         self,
@@ -117,7 +117,7 @@ class MainWindow(QMainWindow):
             self._tasks,
             self.view,
             self.panels.history,
-            selected=lambda: self.panels.selected,
+            selected=lambda: None if self.panels.side.is_open("why") else self.panels.inspector.row,
             say=self.say,
             saved=self._start_controller.add_recording,
         )
@@ -147,7 +147,7 @@ class MainWindow(QMainWindow):
         self.panels.banner.say(sentence)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Show the number of open alerts in the title, and that of new incidents at *Incidents* and in the menu."""
+        """Show the number of open alerts in the title, and that of new incidents above the timeline and in the menu."""
         self._alerts = alerts
         self._count_alerts()
         self.pacer.request_refresh()
@@ -155,7 +155,7 @@ class MainWindow(QMainWindow):
     def _count_alerts(self) -> None:
         cluster = self.view.navigator.cluster
         unseen = self.clusters.unseen = Counter(alert.opened for alert in self._alerts if alert.is_new)
-        self.panels.timeline.header.new_incidents = 0 if cluster is None else unseen[cluster]
+        self.panels.timeline.header.show_new_incidents(0 if cluster is None else unseen[cluster])
         self.panels.header.alerts_elsewhere = sum(
             alert.is_open for alert in self._alerts if alert.opened is not cluster
         )
@@ -164,6 +164,10 @@ class MainWindow(QMainWindow):
     def _mark_incidents_seen(self) -> None:
         if (cluster := self.view.navigator.cluster) is not None:
             self.incidents_seen.emit(cluster)
+
+    def _chips_changed(self) -> None:
+        if self.panels.timeline.header.chips.kinds & {RowKind.OUTAGES, RowKind.FAULTS}:
+            self._mark_incidents_seen()
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
         """Show the cluster of an alert, and its incident or event."""
@@ -217,7 +221,7 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
-        if not self.panels.history.hasFocus():
+        if not (self.panels.history.hasFocus() or self.panels.timeline.rows.hasFocus()):
             self._central.setFocus()
         self.settings_controller.show_mistakes()
 
@@ -238,7 +242,7 @@ class MainWindow(QMainWindow):
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
-        is_list = self.panels.timeline.header.tab is Tab.ALL
+        is_list = RowKind.PERIODIC in self.panels.timeline.query.listed_kinds
         return self.view.is_calm and not (self.view.is_covered or is_list)
 
     def _show_title(self) -> None:
@@ -378,7 +382,8 @@ class MainWindow(QMainWindow):
         self.all_clusters.event_chosen.connect(self._go_to_event)
         self.all_clusters.chosen.connect(navigator.show)
         self.start_page.back.clicked.connect(navigator.go_back)
-        self.panels.timeline.header.tabs[Tab.INCIDENTS].clicked.connect(self._mark_incidents_seen)
+        self.panels.timeline.header.news.clicked.connect(self._mark_incidents_seen)
+        self.panels.timeline.header.chips.changed.connect(self._chips_changed)
         self._start_controller.connect_signals(
             self._connect_controller, self.history_controller, self.settings_controller
         )
@@ -417,9 +422,9 @@ class MainWindow(QMainWindow):
                 navigator.show,
                 self._connect_controller.open_saved,
             ),
-            lambda: node_entries(self.view.source, self.view.open_node, self.panels.timeline.show_only_node),
+            lambda: node_entries(self.view.source, self.view.open_node, self.panels.timeline.header.choose_node),
             lambda: incident_entries(
-                self.panels.timeline.incidents.known(),
+                self.panels.timeline.incidents(),
                 navigator.open_incident,
                 self.view.names.shorten,
                 self.view.times,

@@ -6,9 +6,9 @@ from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
 
-from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
@@ -20,7 +20,6 @@ from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -66,11 +65,13 @@ class Panels(QWidget):
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
-        self.timeline = TimelinePanel(view, tasks, self.charts.visible_ns)
-        self.history = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents.known)
+        self.timeline = TimelinePanel(
+            view, tasks, lambda: self.charts.visible_ns() if self.charts.range.has_chosen_length else None
+        )
+        self.history = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents)
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
-        self.inspector = EventDetails(view, tasks, self.timeline.incidents.read)
+        self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
         self.demo = DemoPanel(view, tasks)
         self.faults = FlatButton("Other faults…")
         self._main = QWidget()
@@ -87,11 +88,11 @@ class Panels(QWidget):
         """Keep the selection between a cluster and its past, whose events have the numbers of the journal."""
         source = self._view.source
         if source is None or source.history is None:
-            self.selected = None
+            self._deselect()
         if self._view.demo is None and self.side.is_open("demo"):
             self.side.hide()
-        self.timeline.show_source(self.selected)
-        self.inspector.show_event(self.selected)
+        self.timeline.show_source()
+        self.inspector.show_event(self.selected, self.inspector.row)
 
     def add_to_pacer(self, pacer: Pacer) -> None:
         """Register the panels with the pacer."""
@@ -104,31 +105,33 @@ class Panels(QWidget):
         # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
         pacer.add(self, self.history.refresh)
 
-    def choose(self, number: int, *, also_in_timeline: bool = True) -> None:
+    def choose(self, number: int) -> None:
         """Select this event everywhere."""
-        self.selected = number
-        if also_in_timeline:
-            self.timeline.select(number)
-        self.inspector.show_event(number)
+        if number != self.selected:
+            self.selected = number
+            self.inspector.show_event(number)
+        self.timeline.select(number)
 
     def seek(self, number: int) -> None:
         """Select this event everywhere, and go to its time in a replay."""
         self.choose(number)
-        self._request_seek(number)
-
-    def _seek_listed(self, number: int) -> None:
-        # The timeline has it selected already, possibly below its incident.
-        self.choose(number, also_in_timeline=False)
-        self._request_seek(number)
-
-    def _request_seek(self, number: int) -> None:
         if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
             self._view.navigator.seek_event(number)
 
-    def _inspect(self, number: int) -> None:
-        self._seek_listed(number)
+    def _open_row(self, row: Row) -> None:
+        view, story = self._view, self._view.story
+        if row.incident is not None:
+            view.navigator.open_incident(row.incident)
+            return
+        self.selected = row.event
+        self.inspector.show_event(row.event, row)
         self.side.open("inspector")
-        self.inspector.setFocus()
+        if view.is_past_incident and story is not None and story.range_ns[0] <= row.at_ns <= story.range_ns[1]:
+            return
+        if row.event is not None:
+            view.navigator.seek_event(row.event)
+        elif view.is_replay:
+            view.navigator.seek(row.at_ns)
 
     def add_actions(self, commands: Commands) -> None:
         """Add the buttons below the explanation of the health and below the details of an event."""
@@ -256,10 +259,11 @@ class Panels(QWidget):
 
     def _deselect(self) -> None:
         self.selected = None
+        self.inspector.show_event(None)
 
     def _clear_selection(self) -> None:
-        self.selected = None
-        self.timeline.header.choose(EventFilter())
+        self._deselect()
+        self.timeline.header.clear()
         self.timeline.show_range(None)
         if self.side.is_open("inspector"):
             self.side.close_page()
@@ -268,6 +272,8 @@ class Panels(QWidget):
         self.header.refresh()
         if key == "node":
             self._view.open_node(None)
+        elif key == "inspector":
+            self._deselect()
 
     def _build(self) -> None:
         for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
@@ -312,7 +318,6 @@ class Panels(QWidget):
         view.leaving_cluster.connect(self._clear_selection)
         view.source_changed.connect(self._show_source)
         view.navigator.incident_opened.connect(self._deselect)  # the replay of the incident would select it again
-        view.navigator.worst_opened.connect(lambda: self.timeline.header.choose_tab(Tab.INCIDENTS))
         view.navigator.event_reached.connect(self.choose)
         self.nodes.height_changed.connect(self._share_height)
         self.side.closed.connect(self._side_closed)
@@ -328,7 +333,7 @@ class Panels(QWidget):
         self.charts.range_selected.connect(self.timeline.show_range)
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)
-        self.timeline.event_activated.connect(self._seek_listed)
-        self.timeline.inspect_requested.connect(self._inspect)
-        self.timeline.pointed.connect(self.charts.point)
-        self.charts.pointed.connect(self.timeline.point)
+        self.timeline.row_opened.connect(self._open_row)
+        self.timeline.rows.pointed.connect(self.charts.point)
+        self.charts.pointed.connect(self.timeline.rows.point)
+        self.charts.range.changed.connect(self.timeline.refresh)

@@ -22,7 +22,6 @@ from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
@@ -97,8 +96,9 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     desk.host.window.view.navigator.show(opened)
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
+    assert panels.timeline.header.news.isVisibleTo(panels)
     choose_action(window.commands["events.incidents"])
-    assert (panels.timeline.header.tab, panels.timeline.header.new_incidents) == (Tab.INCIDENTS, 0)
+    assert panels.timeline.header.news.isHidden()
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 

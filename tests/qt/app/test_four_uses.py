@@ -37,11 +37,8 @@ async def opened(window: MainWindow, kind: type[D], until: Until) -> D:
 
 
 def timeline(window: MainWindow) -> str:
-    """Return all rows of the timeline, with the events below them."""
-    model = window.panels.timeline.incidents
-    rows = [model.index(row, 0) for row in range(model.rowCount())]
-    below = [model.index(line, 0, row) for row in rows for line in range(model.rowCount(row))]
-    return "\n".join(plain(index.data()) for index in (*rows, *below))
+    """Return all rows of the timeline, unfolded."""
+    return "\n".join(plain(row.text) for row in window.panels.timeline.page.rows)
 
 
 def details(window: MainWindow, node: str) -> str:

@@ -21,7 +21,6 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.core.sources.etcd_logs.real_logs import REAL
@@ -123,7 +122,7 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     await host.show_recording(tmp_path / "slow.helios")
     await until(lambda: window.view.is_past_incident)
     assert window.view.incident == incident
-    assert window.panels.timeline.header.tab is Tab.INCIDENTS
+    await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
     press(window, "Esc")
     QApplication.sendPostedEvents()
     replay, scale = window.view.source, window.panels.charts.scale

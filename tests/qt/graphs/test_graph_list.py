@@ -99,7 +99,7 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
         click(window, title)
         assert title in in_view(window)
         assert text(window, title).endswith("remove graph")
-    assert window.panels.timeline.incident_list.height() >= 3 * 26
+    assert window.panels.timeline.rows.height() >= 3 * 26
     for title in ("Term", "sessions", "requests"):
         click(window, title)
     assert in_view(window) == usual
@@ -130,7 +130,7 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
 
 
 async def test_lists_have_seven_rows_on_a_small_screen(window: MainWindow) -> None:
-    assert window.panels.timeline.incident_list.height() // 26 == 7
+    assert window.panels.timeline.rows.height() // 26 == 7
     assert window.panels.graph_list.height() == window.panels.timeline.height()
 
 

@@ -1,375 +1,350 @@
-"""The timeline panel: its three views, following and pausing, filtering, and its messages."""
+"""The timeline in the window: chips, filter, folding, scrolling, and opening rows."""
 
+import asyncio
 import json
-import random
 import time
-from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
+from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QEvent, QPointF, Qt
-from PySide6.QtGui import QFocusEvent, QMouseEvent
-from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication
-from pytestqt.qtbot import QtBot
+from PySide6.QtCore import QEvent, QPoint, QPointF, QSettings, Qt
+from PySide6.QtGui import QFont, QFontMetricsF, QGuiApplication, QMouseEvent
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QMenu
 
-from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.events import plain_event
-from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.timeline import messages
-from helios_desktop.qt.timeline.header import Tab
-from helios_desktop.qt.timeline.panel import TimelinePanel
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
+from helios_desktop.qt.history.notes_controller import NoteDialog
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.timeline.loader import STEP
+from helios_desktop.qt.timeline.row_delegate import fitted
+from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.recorded import Recorded, Recording
-from tests.qt.scene import show, strict_tasks
+from tests.qt.recordings import Until, elect, go_on
+from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.window.steps import loaded
 
-START_NS = 1_700_000_000_000_000_000
-CONFIG = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
-
-
-def event(number: int, event_type: str = "peer_change", node: str = "node1") -> Event:
-    at_ns = START_NS + number * 1_000_000_000
-    observation = Observation(node, 1, at_ns, Kind.FRAME, json.dumps({"type": event_type, "number": number}))
-    return Event(event_type, at_ns, "", node, node, PeerChange(f"peer{number}", "added"), observation)
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
-class Timeline:
-    """A panel that shows all messages, and the view that it reads."""
+class Desk:
+    """A window, and what a user does with its timeline."""
 
-    def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
-        self.view = ViewContext(DARK, TimeStyle.UTC)
-        self.panel = TimelinePanel(self.view, strict_tasks(), lambda: None)
-        self.view.source_changed.connect(self.panel.show_source)
-        qtbot.addWidget(self.panel)
-        self.panel.resize(1_000, 320)
-        self.show(source)
-        self.panel.header.choose_tab(Tab.ALL)
-        self.panel.show()
-
-    def show(self, source: ClusterSource | None) -> None:
-        """Show another cluster."""
-        show(self.view, source)
-
-    def add(self, events: Iterable[Event]) -> None:
-        """Let events arrive, and the next batch be shown."""
-        assert self.view.source is not None
-        self.view.source.log.extend(events)
-        self.panel.hide()
-        self.panel.show()
-        self.panel.refresh()
-        self.panel.grab()
+    def __init__(self, window: MainWindow, story: Story, until: Until) -> None:
+        self.window, self.story, self.until = window, story, until
+        self.panel = window.panels.timeline
+        self.header, self.rows = self.panel.header, self.panel.rows
 
     @property
-    def numbers(self) -> list[int | None]:
-        """The events in the list, from the top."""
-        return [entry.number for entry in self.panel.incidents.entries]
+    def texts(self) -> list[str]:
+        """The lines, from the top."""
+        return [line.heading or line.row.text for line in self.panel.model.lines]
+
+    async def settle(self) -> None:
+        """Wait for the rows."""
+        await loaded(self.window, self.until)
+
+    async def errors(self, texts: Iterable[str], node: str = "node2") -> None:
+        """Let a node report errors."""
+        for text in texts:
+            self.story.now_s += 0.01
+            self.story.frame(node, "error", {"error": text})
+        await self.settle()
+
+    async def chip(self, kind: RowKind) -> None:
+        """Click a chip."""
+        user.click(self.header.chips.buttons[kind])
+        await self.settle()
+
+    def click(self, text: str, modifier: Qt.KeyboardModifier = user.NO_MODIFIER) -> None:
+        """Click the first line with this text."""
+        index = self.panel.model.index(next(place for place, line in enumerate(self.texts) if text in line))
+        self.rows.scrollTo(index)
+        user.click(self.rows.viewport(), self.rows.visualRect(index).center(), modifier=modifier)
+
+
+def faults(numbers: Iterable[int]) -> list[str]:
+    return [f"fault {number}." for number in numbers]
 
 
 @pytest.fixture
-def monitor() -> Monitor:
-    return Monitor(CONFIG, now_ns=lambda: START_NS, rng=random.Random(1))
+async def desk(
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
+) -> AsyncIterator[Desk]:
+    """Give a window that shows a healthy cluster, which is not recorded."""
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.resize(1_280, 800)
+    window.show()
+    show(window.view, live.monitor)
+    await until(window.panels.timeline.isVisible)
+    made = Desk(window, live, until)
+    await made.settle()
+    yield made
+    window.close()
+    await window.shut_down()
+    window.deleteLater()
 
 
 @pytest.fixture
-def timeline(qtbot: QtBot, monitor: Monitor) -> Timeline:
-    return Timeline(qtbot, monitor)
+async def past(recorded: Story, desk: Desk) -> Desk:
+    """Give the window with a recorded cluster that has lost its leader."""
+    desk.story = recorded
+    show(desk.window.view, recorded.monitor)
+    await desk.settle()
+    return desk
 
 
-def test_scrolling_down_holds_the_rows_and_new_events_are_counted(timeline: Timeline) -> None:
-    timeline.add([event(n) for n in range(100)])
-    paused = QSignalSpy(timeline.view.navigator.changed)
-    table = timeline.panel.incident_list
-    table.verticalScrollBar().setValue(20)
-    assert not paused.count()
-    before = timeline.numbers
-    timeline.add([event(n) for n in range(100, 137)])
-    assert timeline.numbers == before
-    assert timeline.panel.incidents.rowCount() == 100
-    assert table.newer.text() == "+37 new"
-    user.click(table.newer)
-    assert not timeline.view.is_paused
-    assert timeline.panel.incidents.rowCount() == 137
-    assert not table.is_scrolled
-    timeline.panel.refresh()
-    assert table.newer.isHidden()
+async def test_chip_lists_as_many_rows_as_it_counts(past: Desk) -> None:
+    await past.errors(["disk full", "disk full", "bad certificate"])
+    counts = {}
+    for kind in CHIP_KINDS:
+        await past.chip(kind)
+        chip = past.header.chips.buttons[kind]
+        await past.until(lambda: "…" not in past.header.chips.buttons[RowKind.PERIODIC].text())
+        counts[kind] = len(past.panel.page.rows)
+        assert chip.text() == f"{kind.capitalize()} {counts[kind]}"
+        assert all(row.kind is kind for row in past.panel.page.rows)
+        await past.chip(kind)
+    assert (counts[RowKind.ERRORS], counts[RowKind.FAULTS]) == (3, 1)
 
 
-def test_selecting_a_row_reports_its_event_and_holds_the_rows(timeline: Timeline) -> None:
-    timeline.add([event(n) for n in range(5)])
-    activated = QSignalSpy(timeline.panel.event_activated)
-    table = timeline.panel.incident_list
-    place = table.visualRect(timeline.panel.incidents.index(1, 0)).center()
-    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=place)
-    assert activated.at(0) == [3]
-    timeline.add([event(5)])
-    assert (timeline.panel.incidents.rowCount(), timeline.view.is_paused) == (5, False)
+async def test_steps_of_connecting_are_listed_on_request(desk: Desk) -> None:
+    assert not [row for row in desk.panel.page.rows if row.type == "connection"]
+    user.click(desk.header.chips.more)
+    menu = QApplication.activePopupWidget()
+    assert isinstance(menu, QMenu)
+    user.choose(menu, "Steps")
+    await desk.settle()
+    assert [row for row in desk.panel.page.rows if row.type == "connection"]
+    assert desk.header.chips.buttons[RowKind.STEPS].isVisible()
 
 
-def test_mouse_press_selects_what_was_on_screen_although_rows_were_painted_while_it_waited(
-    timeline: Timeline, qtbot: QtBot
-) -> None:
-    panel, viewport = timeline.panel, timeline.panel.incident_list.viewport()
-    timeline.add([event(number) for number in range(100)])
+async def test_only_neighbours_are_folded_and_a_click_lists_them(desk: Desk) -> None:
+    await desk.errors(["again", "disk full", "again", "again"])
+    await desk.chip(RowKind.ERRORS)
+    assert [("2 times" in text, "disk full" in text) for text in desk.texts] == [(1, 0), (0, 1), (0, 0)]
+    desk.click("2 times")
+    assert len(desk.texts) == 5
+    await desk.errors(["again"])
+    assert len(desk.texts) == 6
+
+
+async def test_long_routine_is_one_row_and_hides_nothing_older(desk: Desk) -> None:
+    await desk.errors(["disk full", *["again"] * 3 * STEP])
+    await desk.errors(["again"])
+    assert f"{3 * STEP + 1} times" in desk.texts[0]
+    assert "disk full" in desk.texts[1]
+
+
+async def test_days_have_headings_that_the_arrows_skip(desk: Desk) -> None:
+    await desk.errors(["yesterday"])
+    desk.story.now_s += 2 * 3_600
+    await desk.errors(["today"])
+    await desk.chip(RowKind.ERRORS)
+    assert desk.texts[::2] == ["15 Nov", "14 Nov"]
+    desk.click("today")
+    user.press(desk.rows, "Down")
+    assert "Yesterday" in desk.window.panels.inspector.text.plain_text
+
+
+async def test_click_opens_the_message_and_all_chips_fit_beside_it(desk: Desk) -> None:
+    await desk.errors(["disk full"])
+    desk.click("disk full")
+    assert desk.window.panels.side.is_open("inspector")
+    text = desk.window.panels.inspector.text.plain_text
+    assert text.index('"error": "disk full"') < text.index("What it means")
+    QApplication.sendPostedEvents()
+    assert all(desk.header.chips.buttons[kind].isVisible() for kind in CHIP_KINDS)
+    user.click(desk.window.panels.side.close_)
+    desk.click("disk full")
+    assert desk.window.panels.side.is_open("inspector")
+
+
+async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) -> None:
+    elect(past.story)
+    go_on(past.story, 3, leader="node2", term=5, nodes=("node2", "node3"))
+    await past.errors(["disk full"])
+    past.click("disk full")
+    side, rows = past.window.panels.side, list(past.panel.page.rows)
+    assert "During" in past.window.panels.inspector.text.plain_text
+    for row in rows[1:]:
+        user.press(past.rows, "Down")
+        await past.settle()
+        assert past.rows.current is not None
+        assert past.rows.current.key == row.key
+        await past.until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
+    assert any(row.incident for row in rows)
+
+
+async def test_previous_incident_is_opened_and_its_row_selected(past: Desk) -> None:
+    user.press(past.window, "Ctrl+Shift+G")
+    await past.until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
+    assert past.window.panels.side.is_open("why")
+
+
+async def test_bookmark_is_a_row_at_the_selected_time(past: Desk) -> None:
+    past.click("Recording started")
+    selected = past.rows.current
+    assert selected is not None
+    user.press(past.window, "Ctrl+B")
+    await past.until(lambda: bool(past.window.findChildren(NoteDialog)))
+    dialog = past.window.findChildren(NoteDialog)[0]
+    QTest.keyClicks(dialog.edit, "switch replaced")
+    user.click(dialog.save)
+    await past.until(lambda: "switch replaced" in past.texts)
+    assert [row.at_ns for row in past.panel.page.rows if row.note] == [selected.at_ns]
+
+
+async def test_scrolling_holds_the_rows_and_counts_new_ones(desk: Desk) -> None:
+    await desk.errors(faults(range(50)))
+    desk.rows.verticalScrollBar().setValue(20)
+    before = desk.texts
+    await desk.errors(faults(range(50, 87)))
+    assert (desk.texts, desk.rows.newer.text(), desk.window.view.is_paused) == (before, "37 new", False)
+    user.click(desk.rows.newer)
+    await desk.settle()
+    assert "fault 86." in desk.rows.indexAt(QPoint()).data()
+    assert desk.rows.newer.isHidden()
+
+
+async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(desk: Desk) -> None:
+    await desk.errors(faults(range(3 * STEP)))
+    user.click(desk.header.search_button)
+    user.fill(desk.header.search, "type:error fault")
+    await desk.until(lambda: desk.header.message.accessibleName() == f"{3 * STEP} matches")
+    assert len(desk.texts) == STEP
+    bar = desk.rows.verticalScrollBar()
+    bar.setValue(bar.maximum())
+    top = desk.rows.indexAt(QPoint()).data()
+    await desk.settle()
+    assert (len(desk.texts), desk.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
+
+
+async def test_timeline_scrolls_to_a_time_that_is_not_loaded(desk: Desk) -> None:
+    await desk.errors(faults(range(20)))
+    at_ns = desk.story.now_ns
+    await desk.errors(faults(range(20, 3 * STEP)))
+    desk.panel.scroll_to(at_ns)
+    await desk.settle()
+    area = desk.rows.visualRect(desk.panel.model.index(next(n for n, text in enumerate(desk.texts) if "t 19." in text)))
+    assert desk.rows.viewport().rect().contains(area.center())
+    assert desk.rows.newer.isVisible()
+
+
+async def test_only_a_range_that_the_user_chose_limits_the_rows(desk: Desk) -> None:
+    await desk.errors(["old"])
+    old_s, chip = desk.story.now_s, desk.header.chips.buttons[RowKind.ERRORS]
+    desk.story.now_s += 1_000
+    await desk.errors(["new"])
+    await desk.chip(RowKind.ERRORS)
+    assert (len(desk.texts), chip.text()) == (2, "Errors 2")
+    desk.window.panels.charts.range.follow(300)
+    await desk.settle()
+    assert ([text.split()[-1] for text in desk.texts], chip.text()) == (["new"], "Errors 1")
+    desk.window.panels.charts.range.select(old_s - 5, old_s + 5)
+    await desk.until(lambda: [text.split()[-1] for text in desk.texts] == ["old"])
+    assert desk.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
+
+
+async def test_selected_node_filters_the_rows(desk: Desk) -> None:
+    await desk.errors(["one"], "node1")
+    await desk.errors(["two"], "node2")
+    await desk.chip(RowKind.ERRORS)
+    user.click(desk.window.panels.nodes.tiles["node1"])
+    await desk.settle()
+    assert desk.texts == ["node1 reported an error: one"]
+    user.click(desk.header.nodes)
+    await desk.settle()
+    assert (len(desk.texts), desk.window.view.node) == (2, None)
+
+
+async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_waited(desk: Desk) -> None:
+    await desk.errors(faults(range(10)))
+    viewport, at = desk.rows.viewport(), QPointF(200, 40)
     viewport.grab()
-    at = QPointF(200, viewport.height() // 2)
-    seen = panel.incidents.number_at(panel.incident_list.indexAt(at.toPoint()))
-    pressed_ms = time.monotonic_ns() // 1_000_000
-    qtbot.waitUntil(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
-    timeline.add([event(number) for number in range(100, 130)])
+    seen, pressed_ms = desk.rows.indexAt(at.toPoint()).data(), time.monotonic_ns() // 1_000_000
+    await desk.until(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
+    await desk.errors(faults(range(10, 13)))
     viewport.grab()
-    left, none = Qt.MouseButton.LeftButton, Qt.KeyboardModifier.NoModifier
-    press = QMouseEvent(QEvent.Type.MouseButtonPress, at, viewport.mapToGlobal(at), left, left, none)
-    press.setTimestamp(pressed_ms)
+    press = QMouseEvent(
+        QEvent.Type.MouseButtonPress, at, viewport.mapToGlobal(at), user.LEFT, user.LEFT, user.NO_MODIFIER
+    )
+    press.setTimestamp(pressed_ms % 2**32)
     QApplication.sendEvent(viewport, press)
-    assert panel.incidents.number_at(panel.incident_list.currentIndex()) == seen
+    assert desk.rows.currentIndex().data() == seen
 
 
-def test_selected_event_stays_selected_while_the_filter_changes(timeline: Timeline) -> None:
-    timeline.add([event(0), event(1, "pong"), event(2), event(3, "pong"), event(4)])
-    panel, table = timeline.panel, timeline.panel.incident_list
-    panel.header.choose(EventFilter(hidden_types=frozenset({"pong"})))
-    panel.select(2)
-    activated = QSignalSpy(panel.event_activated)
-    assert table.currentIndex().row() == 1
-    panel.header.choose(EventFilter())
-    assert table.currentIndex().row() == 2
-    panel.header.choose(EventFilter(types=frozenset({"pong"})))
-    assert not table.currentIndex().isValid()
-    assert activated.count() == 0  # the user did none of this in the list
+async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(desk: Desk) -> None:
+    await desk.errors(["disk full", "again", "again"])
+    desk.click("disk full")
+    desk.click("2 times", Qt.KeyboardModifier.ShiftModifier)
+    user.press(desk.rows, "Ctrl+C")
+    lines = QGuiApplication.clipboard().text().splitlines()
+    assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")
+    assert lines[-1].endswith("UTC  node2 reported an error: disk full")
+    for title in ("Copy as JSON", "Not node2"):
+        user.click(desk.rows.viewport(), QPoint(100, 5), user.RIGHT)
+        user.choose(desk.panel.findChildren(QMenu)[-1], title)
+    records = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
+    assert [record["data"]["error"] for record in records] == ["again", "again", "disk full"]
+    assert desk.header.search.text() == "-node:node2"
 
 
-def test_typed_filter_applies_after_a_pause_and_escape_clears_it(timeline: Timeline, qtbot: QtBot) -> None:
-    timeline.add([event(n) for n in range(20)])
-    header = timeline.panel.header
-    assert header.search.isHidden()
-    header.focus_search()
-    QTest.keyClicks(header.search, "type:peer_change PEER17")
-    qtbot.waitUntil(lambda: timeline.panel.incidents.rowCount() == 1)
-    assert header.message.text() == "1 match"
-    QTest.keyClick(header.search, Qt.Key.Key_Escape)
-    qtbot.waitUntil(lambda: timeline.panel.incidents.rowCount() == 20)
+async def test_mistakes_in_the_filter_are_explained(desk: Desk) -> None:
+    await desk.errors(["a" * 60 + "!"])
+    user.press(desk.window, "Ctrl+F")
+    for text, reason in (("/x(/", "not a valid"), ("severity:loud", "Unknown severity"), ("/(a|aa)+$/", "too long")):
+        user.fill(desk.header.search, text)
+        await desk.until(lambda reason=reason: reason in desk.header.message.accessibleName())  # type: ignore[misc]
+    desk.header.choose(EventFilter(text="absent"))
+    await desk.settle()
+    assert desk.rows.accessibleDescription() == "No rows match."
 
 
-def test_keys_and_values_of_the_filter_are_completed(timeline: Timeline, qtbot: QtBot) -> None:
-    timeline.add([event(0), event(1, "leader_lost")])
-    header = timeline.panel.header
-    header.focus_search()
-    # Without a window manager, nothing gives the window the focus.
-    QApplication.sendEvent(header.search, QFocusEvent(QEvent.Type.FocusIn))
-    popup = header.search.completer().popup()
+async def test_keys_and_values_of_the_filter_are_completed(desk: Desk) -> None:
+    user.press(desk.window, "Ctrl+F")
+    popup = desk.header.search.completer().popup()
     assert popup is not None
     for typed, text in (("ty", "type:"), ("leader_lo", "type:leader_lost")):
-        QTest.keyClicks(header.search, typed)
-        assert popup.isVisible()
+        QTest.keyClicks(desk.header.search, typed)
         for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
             QTest.keyClick(popup, key)
-        assert header.search.text() == text
-    qtbot.waitUntil(lambda: tuple(timeline.numbers) == (1,))
+        assert desk.header.search.text() == text
 
 
-def test_mistake_in_the_filter_is_explained_and_the_last_filter_stays(timeline: Timeline, qtbot: QtBot) -> None:
-    timeline.add([event(n) for n in range(20)])
-    header = timeline.panel.header
-    header.choose(EventFilter(pattern="peer1$"))
-    assert timeline.panel.incidents.rowCount() == 0  # the summary ends with "added"
-    header.choose(EventFilter(pattern="peer1 "))
-
-    def is_written(reason: str) -> bool:
-        return reason in header.message.accessibleName()
-
-    for text, reason in (("/peer(/", "not a valid regular expression"), ("severity:loud", "Unknown severity")):
-        header.search.clear()
-        QTest.keyClicks(header.search, text)
-        qtbot.waitUntil(partial(is_written, reason))
-    assert header.message.property("kind") == "problem"
+async def test_export_key_works_in_the_filter(desk: Desk) -> None:
+    user.press(desk.window, "Ctrl+F")
+    user.press(desk.window, "Ctrl+E")
+    await desk.until(lambda: bool(desk.window.findChildren(ExportDialog)))
+    desk.window.findChildren(ExportDialog)[0].close()
 
 
-def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
-    timeline.add([event(0, node="node1"), event(1, node="node2")])
-    panel = timeline.panel
-    first, second = (panel.event_menu(panel.incidents.index(1, 0)) for _ in range(2))
-    user.choose_in(first, "Not node1")
-    assert panel.header.search.text() == "-node:node1"
-    assert tuple(timeline.numbers) == (1,)
-    user.choose_in(second, "Only node1")
-    assert panel.header.search.text() == "node:node1"
-    assert panel.header.nodes.text() == "node1"
-    user.click(panel.header.nodes)
-    assert panel.header.search.text() == ""
-    assert panel.incidents.rowCount() == 2
+async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path: Path) -> None:
+    path = past.story.monitor.history
+    assert path is not None
+    await asyncio.to_thread(path.rename, tmp_path / "moved")
+    past.panel.reload()
+    await past.until(lambda: past.header.message.accessibleName().startswith("Cannot read older events: "))
+    await past.errors(["disk full"])
+    assert "disk full" in past.texts[0]
 
 
-def test_opening_a_node_shows_what_concerns_it(timeline: Timeline) -> None:
-    timeline.add([event(0, node="node1"), event(1, node="node2")])
-    timeline.view.open_node("node2")
-    assert tuple(timeline.numbers) == (1,)
-    user.click(timeline.panel.header.nodes)
-    assert timeline.view.node is None
-    assert timeline.panel.incidents.rowCount() == 2
+async def test_time_under_the_pointer_is_marked_in_the_graphs(desk: Desk) -> None:
+    await desk.errors(["disk full"])
+    user.point(desk.rows.viewport(), QPoint(100, 5))
+    assert desk.window.panels.charts.pointed_ns == desk.story.now_ns
 
 
-def test_empty_timeline_says_why(timeline: Timeline) -> None:
-    notice = timeline.panel.incident_list.accessibleDescription
-    assert "No events in" in notice()
-    timeline.add([event(0, "pong")])
-    timeline.panel.header.choose(EventFilter(text="absent"))
-    assert "No events match the filter" in notice()
-    timeline.show(None)
-    assert "Not connected" in notice()
-
-
-def test_theme_and_time_format_can_change_at_any_time(timeline: Timeline) -> None:
-    timeline.add([event(0), event(1, "gap"), event(2, "leader_lost")])
-    dark = timeline.panel.grab().toImage()
-    timeline.view.set_appearance(LIGHT, TimeStyle.LOCAL)
-    assert timeline.panel.grab().toImage() != dark
-
-
-def test_only_whole_rows_are_shown(timeline: Timeline, qtbot: QtBot) -> None:
-    timeline.add([event(n) for n in range(100)])
-    table = timeline.panel.incident_list
-    for height in (200, 211, 333):
-        timeline.panel.resize(1_000, height)
-        qtbot.waitUntil(lambda: table.viewport().height() % table.sizeHintForRow(0) == 0)
-
-
-# With a journal
-
-
-class Past:
-    """A timeline over a journal, and how to wait for it."""
-
-    def __init__(self, qtbot: QtBot, folder: Path) -> None:
-        self._qtbot = qtbot
-        self.recording = Recording(folder / "test.journal")
-        self.timeline = Timeline(qtbot, None)
-        self.panel = self.timeline.panel
-
-    def watch(self, events: Sequence[Event], capacity: int | None = 40) -> Recorded:
-        """Record these, and show them: live with the last of them in memory, or for None as a replay."""
-        self.recording.add(events)
-        log = None
-        if capacity is not None:
-            log = EventLog(capacity, start=1)
-            log.extend(events)
-        source = Recorded(CONFIG, self.recording.path, log)
-        if log is not None:
-            source.recording = self.recording.status
-        self.timeline.show(source)
-        self.wait()
-        return source
-
-    def wait(self) -> None:
-        """Wait until all rows are loaded."""
-        self._qtbot.waitUntil(
-            lambda: not (self.panel.incidents.messages.is_searching or self.panel.incidents._is_waiting)
-        )
-
-
-@pytest.fixture
-def past(qtbot: QtBot, tmp_path: Path) -> Iterator[Past]:
-    made = Past(qtbot, tmp_path)
-    yield made
-    made.panel.close_files()
-    made.recording.close()
-
-
-def frame(number: int, event_type: str = "error", text: str = "", node: str = "node1") -> Event:
-    raw = json.dumps({"type": event_type, "data": {"error": text or f"fault {number}"}})
-    return plain_event(Observation(node, 1, START_NS + number * 1_000_000_000, Kind.FRAME, raw), node)
-
-
-def test_numbers_of_64_bits_are_carried_whole(qtbot: QtBot, tmp_path: Path) -> None:
-    first = 1_790_000_000_000_000
-    past = Past(qtbot, tmp_path)
-    past.recording.close()
-    past.recording = Recording(tmp_path / "late.journal", first)
-    past.watch([frame(n) for n in range(3)], capacity=None)
-    activated = QSignalSpy(past.panel.event_activated)
-    past.panel.incident_list.setCurrentIndex(past.panel.incidents.index(0, 0))
-    assert activated.at(0) == [first + 2]
-    past.panel.close_files()
-    past.recording.close()
-
-
-def test_events_in_memory_stay_when_recording_ends(past: Past) -> None:
-    source = past.watch([frame(n) for n in range(200)])
-    source.history, source.recording = None, None
-    past.panel.refresh()
-    past.wait()
-    assert tuple(past.timeline.numbers[::-1]) == tuple(range(161, 201))
-
-
-@pytest.mark.parametrize("is_paused", [False, True])
-def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: bool) -> None:
-    source = past.watch([frame(n) for n in range(100)])
-    if is_paused:
-        past.timeline.view.navigator.pause()
-    past.panel.hide()
-    night = [frame(n) for n in range(100, 500)]
-    source.log.extend(night)
-    past.recording.add(night)
-    past.panel.show()
-    if is_paused:
-        assert past.timeline.numbers[0] == 100
-        past.timeline.view.navigator.go_live()
-    past.panel.refresh()
-    past.wait()
-    assert tuple(past.timeline.numbers[::-1]) == tuple(range(1, 501))
-
-
-def test_unreadable_journal_is_reported(past: Past, tmp_path: Path, qtbot: QtBot) -> None:
-    log = EventLog(50, start=1)
-    log.extend([frame(n) for n in range(5)])
-    past.timeline.show(Recorded(CONFIG, tmp_path / "absent.journal", log))
-    message = past.panel.header.message
-    qtbot.waitUntil(lambda: message.accessibleName().startswith("Cannot read older events: "))
-    assert past.panel.incidents.rowCount() == 5
-
-
-@pytest.mark.parametrize("capacity", [None, 20])
-def test_all_messages_are_the_newest_matches_in_the_range(
-    past: Past, monkeypatch: pytest.MonkeyPatch, capacity: int | None
-) -> None:
-    monkeypatch.setattr(messages, "MAX_MESSAGES", 30)
-    monkeypatch.setattr(messages, "_MAX_SEARCHED_AT_ONCE", 10)
-    past.watch([frame(n) for n in range(100)], capacity)
-    assert past.timeline.numbers == list(range(100, 70, -1))
-    past.panel.show_range((frame(5).at_ns, frame(8).at_ns))
-    past.wait()
-    assert (past.timeline.numbers, past.panel.header.search.text()) == ([8, 7, 6], "")
-    past.panel.header.choose(EventFilter(text="reported 6"))  # only the sentence has the first word
-    past.wait()
-    assert past.timeline.numbers == [7]
-
-
-def test_all_messages_include_those_that_did_not_fit_into_memory(past: Past) -> None:
-    source = past.watch([frame(n, text="x" * 300_000 if n % 2 else "") for n in range(20)])
-    assert source.log.dropped
-    assert past.timeline.numbers == list(range(20, 0, -1))
-
-
-def test_all_messages_are_limited_in_bytes(past: Past, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(messages, "MAX_BYTES", 3_000_000)
-    past.watch([frame(n, text="x" * 300_000) for n in range(20)])
-    assert past.timeline.numbers == list(range(20, 15, -1))
-    assert past.panel.incidents.is_limited
-
-
-@pytest.mark.parametrize("capacity", [None, 20])
-def test_slow_pattern_is_reported(past: Past, qtbot: QtBot, capacity: int | None) -> None:
-    past.watch([frame(1, text="a" * 60 + "!")], capacity)
-    past.panel.header.choose(EventFilter(pattern="(a|aa)+$"))
-    qtbot.waitUntil(lambda: "takes too long" in past.panel.header.message.accessibleName())
+@pytest.mark.usefixtures("qapp")
+@pytest.mark.parametrize("points", [10, 16])
+def test_row_loses_its_grey_end_before_its_subject(points: int) -> None:
+    font, subject, rest = (
+        QFont(),
+        "node3 was partitioned.",
+        "Writes continued, but any failure would have stopped them.",
+    )
+    font.setPointSize(points)
+    needed = QFontMetricsF(font).horizontalAdvance(subject)
+    assert fitted(subject, rest, font, font, needed + 1) == (subject, "")
+    assert fitted(subject, rest, font, font, needed * 2)[0] == subject

@@ -2,23 +2,30 @@
 
 from PySide6.QtWidgets import QApplication, QMenu
 
-from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.user import choose, click, click_row
 
 
+async def loaded(window: MainWindow, until: Until) -> None:
+    """Wait until the timeline has all that has happened."""
+    await until(lambda: not window.panels.timeline.is_loading)
+    window.pacer.refresh()
+    await until(lambda: not window.panels.timeline.is_loading)
+
+
 async def click_event(window: MainWindow, number: int, until: Until) -> None:
-    """Click the row of an event in *All messages*."""
+    """List all kinds of rows, and click that of an event."""
     timeline = window.panels.timeline
-    model = timeline.incidents
-    click(timeline.header.tabs[Tab.ALL])
-
-    def rows() -> list[int]:
-        return [row for row in range(model.rowCount()) if model.number_at(model.index(row, 0)) == number]
-
-    await until(lambda: bool(rows()))
-    click_row(timeline.incident_list, model.index(rows()[0], 0))
+    timeline.header.chips.choose(*RowKind)
+    await loaded(window, until)
+    while True:
+        lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
+        line = next(line for line in lines if number in [row.event for row in line.folded or (line.row,)])
+        click_row(timeline.rows, timeline.model.index(timeline.model.places[line.key]))
+        if not line.folded:
+            return
 
 
 def manage(window: MainWindow, row: int, title: str) -> None:

@@ -121,7 +121,7 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window
 async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
     incident, bar = window.view.incident, window.panels.history
     assert incident is not None
-    await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents.known()))
+    await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents()))
     bar.setFocus()
     press(bar, "Left")
     window.pacer.refresh()
@@ -215,12 +215,12 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 async def test_new_incident_is_listed_while_a_past_one_is_shown(
     window: MainWindow, past: SimulatedStory, until: Until
 ) -> None:
-    incidents = window.panels.timeline.incidents
-    await until(lambda: incidents.total == 1)
+    timeline = window.panels.timeline
+    await until(lambda: len(timeline.incidents()) == 1)
     await past.fault(Stop(past.leader))
     await past.run(20)
-    await until(lambda: incidents.total == 2)
-    assert [entry.is_lasting for entry in incidents.entries if entry.incident] == [True, False]
+    await until(lambda: len(timeline.incidents()) == 2)
+    assert [row.is_lasting for row in timeline.page.rows if row.fault] == [True, False]
     assert window.view.is_past_incident
 
 

@@ -23,19 +23,19 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, fill, press
-from tests.qt.window.steps import click_event, manage
+from tests.qt.window.steps import click_event, loaded, manage
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
@@ -298,21 +298,23 @@ def turn_wheel(widget: QWidget, notches: int) -> None:
 
 
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
-async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: Story, held: str) -> None:
+async def test_present_is_in_view_whatever_the_user_holds(
+    watching: MainWindow, live: Story, held: str, until: Until
+) -> None:
     panels, timeline = watching.panels, watching.panels.timeline
     for number in range(40):
         live.now_s += 0.1
         live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
-    timeline.header.choose_tab(Tab.ALL if held == "messages" else Tab.TIMELINE)
-    watching.pacer.refresh()
+    timeline.header.chips.choose(*(RowKind if held == "messages" else ()))
+    await loaded(watching, until)
     watching.grab()
-    rows = timeline.incident_list
+    rows = timeline.rows
     turn_wheel(panels.charts if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
     panels.charts.refresh()
     first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
 
     stop_all(live)
-    watching.pacer.refresh()
+    await loaded(watching, until)
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
     if held == "graphs":
@@ -322,9 +324,9 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     else:
         assert rows.indexAt(QPoint()).data() == first
     if held == "timeline":
-        assert timeline.incident_list.newer.isVisible()
-        click(timeline.incident_list.newer)
-        assert timeline.incidents.entries[0].incident is not None
+        assert timeline.rows.newer.isVisible()
+        click(timeline.rows.newer)
+        await until(lambda: any(row.incident for row in timeline.page.rows))
 
 
 async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: Story) -> None:

@@ -10,8 +10,8 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.sources.helios.captured import captured_frames
 from tests.examples import IS_FUZZING
@@ -55,7 +55,7 @@ async def test_hostile_messages_do_not_break_any_panel(
     window.show()
     show(window.view, story.monitor)
     graphs, timeline = window.panels.charts, window.panels.timeline
-    timeline.header.choose_tab(Tab.ALL)
+    timeline.header.chips.choose(*RowKind)
     for step in range(30):
         story.now_s += 1
         for kind, message in by_type.items():
@@ -64,7 +64,7 @@ async def test_hostile_messages_do_not_break_any_panel(
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
             window.pacer.refresh()
-            window.panels.inspector.show_event(timeline.incidents.entries[0].number or 0)
+            window.panels.inspector.show_event(story.monitor.log.end - 1)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window
     window.close()
     await window.shut_down()

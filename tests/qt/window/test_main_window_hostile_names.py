@@ -7,11 +7,13 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, QSettings, Qt
 from PySide6.QtWidgets import QAbstractItemView, QApplication, QLabel, QWidget
 
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
 from tests.qt.user import choose_action, click_row
+from tests.qt.window.steps import loaded
 
 PICTURE = "<img src='//host/share/a.png'>"
 NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]
@@ -48,18 +50,18 @@ def as_markup(window: QWidget) -> Iterator[str]:
 
 @pytest.mark.slow
 async def test_no_name_is_taken_for_markup(
-    qapp: QApplication, host: FakeHost, settings: QSettings, story: Story
+    qapp: QApplication, host: FakeHost, settings: QSettings, until: Until, story: Story
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
     show(window.view, story.monitor)
     report_all(story)
     graphs, timeline = window.panels.charts, window.panels.timeline
-    timeline.header.choose_tab(Tab.ALL)
-    window.pacer.refresh()
+    timeline.header.chips.choose(*RowKind)
+    await loaded(window, until)
     graphs.selection.show(list(graphs.selection.titles))
     choose_action(window.commands["verdict.why"])
-    click_row(timeline.incident_list, timeline.incidents.index(0, 0))
+    click_row(timeline.rows, timeline.model.index(0, 0))
     window.panels.graph_actions.show_table()
     assert [text for text in as_markup(window) if PICTURE in text] == []
     window.close()

@@ -52,14 +52,14 @@ async def test_enter_opens_the_node_with_the_focus(window: MainWindow, until: Un
     assert window.panels.side.is_open("node")
 
 
-async def test_next_incident_has_the_focus_so_that_enter_opens_it(window: MainWindow, until: Until) -> None:
+async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: MainWindow, until: Until) -> None:
     window.activateWindow()
     choose_action(window.commands["events.next"])
-    await until(window.panels.timeline.incident_list.hasFocus)
+    await until(window.panels.timeline.rows.hasFocus)
 
 
 async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow, until: Until) -> None:
-    side, incidents = window.panels.side, window.panels.timeline.incident_list
+    side, incidents = window.panels.side, window.panels.timeline.rows
     window.activateWindow()
     side.open("inspector")
     side.close_.setFocus()
@@ -111,7 +111,7 @@ async def test_escape_ends_a_pause_after_it_has_closed_the_panel(window: MainWin
     window.panels.show_why()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
     assert (window.panels.side.isHidden(), window.view.is_paused) == (True, True)
-    QTest.keyClick(window.panels.timeline.incident_list, Qt.Key.Key_Escape)
+    QTest.keyClick(window.panels.timeline.rows, Qt.Key.Key_Escape)
     assert not window.view.is_paused
 
 

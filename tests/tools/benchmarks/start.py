@@ -67,7 +67,7 @@ def is_complete(window):
     if not arguments:
         return True
     timeline = window.panels.timeline
-    return window.panels.header.headline.text and (timeline.incidents.rowCount() or "--demo" in arguments)
+    return window.panels.header.headline.text and (timeline.model.rowCount() or "--demo" in arguments)
 
 def opened(window):
     window.installEventFilter(painted)

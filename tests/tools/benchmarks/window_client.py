@@ -35,8 +35,8 @@ class Watcher(QObject):
 
     def __init__(self, window: MainWindow) -> None:
         super().__init__(window)
-        # Each tab of the timeline draws other rows, and none pauses the view.
-        self._buttons = tuple(window.panels.timeline.header.tabs.values())
+        # Each chip of the timeline draws other rows, and none pauses the view.
+        self._buttons = tuple(window.panels.timeline.header.chips.buttons.values())[:3]
         self._clicks = 0
         self.answers: list[float] = []
         self._clicked_at: float | None = None

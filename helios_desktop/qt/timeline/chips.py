@@ -1,0 +1,108 @@
+"""One chip for each kind of row, which counts those rows and lists only them."""
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Final
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QHBoxLayout, QLayout, QMenu, QPushButton, QSizePolicy, QWidget
+
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.style_sheet import SMALL
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.labels import show_kind
+
+_GAP_PX: Final = 4
+_SHORT_FROM: Final = 10_000
+_TIPS: Final = {
+    RowKind.OUTAGES: "Times in which writes were stopped",
+    RowKind.PERIODIC: "Status and metrics messages. They are listed only on request.",
+    RowKind.OTHER: "Times without data, planned work and other changes",
+    RowKind.STEPS: "Steps of connecting, of elections and of incidents. They are listed only on request.",
+}
+
+
+class Chips(QWidget):
+    """Rare kinds, and those without room, are in the menu of `more`."""
+
+    changed = Signal()
+    """The user has clicked a chip."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.buttons = {kind: QPushButton(kind.capitalize()) for kind in RowKind}
+        self.more = FlatButton("", "chevron_down")
+        self._counts: Mapping[RowKind, int] = {}
+        row = QHBoxLayout(self)
+        row.setContentsMargins(0, 0, 0, 0)
+        row.setSpacing(_GAP_PX)
+        row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
+        for kind, button in self.buttons.items():
+            button.setCheckable(True)
+            button.setProperty("kind", "chip")
+            button.setFont(ui_font(SMALL))
+            button.setFixedHeight(scaled(24))
+            button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+            button.setToolTip(_TIPS.get(kind, ""))
+            button.clicked.connect(self.changed)
+            row.addWidget(button)
+        row.addWidget(self.more)
+        row.addStretch()
+        self.more.setAccessibleName("More kinds of rows")
+        self.more.setToolTip(self.more.accessibleName())
+        self.more.clicked.connect(self._open_menu)
+        self.changed.connect(self._fit)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+
+    @property
+    def kinds(self) -> frozenset[RowKind]:
+        """The kinds that are chosen."""
+        return frozenset(kind for kind, button in self.buttons.items() if button.isChecked())
+
+    def choose(self, *kinds: RowKind) -> None:
+        """Choose these kinds, and no others."""
+        for kind, button in self.buttons.items():
+            button.setChecked(kind in kinds)
+        self.changed.emit()
+
+    def show_counts(self, counts: Mapping[RowKind, int]) -> None:
+        """Write the counts. A kind that is left out is still being counted."""
+        if counts == self._counts:
+            return
+        self._counts = counts
+        for kind, button in self.buttons.items():
+            count = counts.get(kind)
+            text = "…" if count is None else count_text(count)
+            button.setAccessibleName(f"{kind.capitalize()} {text}")
+            if count is not None and count >= _SHORT_FROM:
+                text = f"{count_text(count // 1_000)} k"
+            button.setText(f"{kind.capitalize()} {text}")
+            show_kind(button, "chip" if count else "empty chip")
+        self._fit()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Show the chips that have room."""
+        super().resizeEvent(event)
+        self._fit()
+
+    def _fit(self) -> None:
+        chosen, room = self.kinds, self.width() - self.more.sizeHint().width()
+        for kind in sorted(RowKind, key=lambda kind: kind not in chosen):
+            button = self.buttons[kind]
+            is_wanted = kind in chosen or kind in CHIP_KINDS
+            room -= button.sizeHint().width() + _GAP_PX if is_wanted else 0
+            button.setVisible(is_wanted and room >= 0)
+
+    def _open_menu(self) -> None:
+        menu = QMenu(self)
+        menu.aboutToHide.connect(menu.deleteLater)
+        for kind, button in self.buttons.items():
+            if button.isHidden():
+                action = menu.addAction(button.accessibleName(), partial(self.choose, *self.kinds ^ {kind}))
+                action.setCheckable(True)
+                action.setChecked(button.isChecked())
+        menu.popup(self.more.mapToGlobal(self.more.rect().bottomLeft()))

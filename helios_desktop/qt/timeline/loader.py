@@ -1,0 +1,150 @@
+"""Asks the core's timeline in a thread, so that nothing is searched, counted or folded in that of the window."""
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from pathlib import Path
+from types import MappingProxyType
+from typing import Final, NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.formatting import Zone
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.timeline.folding import Folded, fold
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
+from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
+from helios_desktop.qt.event_rows import Priority, Worker
+
+T = TypeVar("T")
+STEP: Final = 100
+"""This many rows are read at once."""
+_MIN_LINES: Final = 60
+_MAX_ROWS: Final = 10_000
+"""A page ends when it has `_MIN_LINES` after folding, or this many rows."""
+
+
+class Page(NamedTuple):
+    """Neighbouring rows, newest first, and what is known about the others.
+
+    unseen: how many of the newest `STEP` rows are left out because the rows are held
+    counts: of all rows that match the filter, except periodic messages
+    """
+
+    rows: Sequence[Row] = ()
+    folded: Sequence[Folded] = ()
+    has_older: bool = False
+    has_newer: bool = False
+    unseen: int = 0
+    counts: Mapping[RowKind, int] = MappingProxyType({})
+    incidents: Sequence[Incident] = ()
+
+
+class Pager:
+    """Makes a page from the one that is shown. It belongs to the thread of the timeline."""
+
+    def __init__(self, timeline: Timeline, query: Query, zone: Zone, shown: Page) -> None:
+        self._timeline, self._query, self._zone, self._shown = timeline, query, zone, shown
+        self._counts = timeline.counts(query.filter, ALL_KINDS - {RowKind.PERIODIC})
+
+    def newest(self) -> Page:
+        """Return the newest rows."""
+        return self._continued([])
+
+    def older(self) -> Page:
+        """Return the rows that are shown, and some before them."""
+        return self._continued(self._shown.rows)._replace(has_newer=self._shown.has_newer, unseen=self._shown.unseen)
+
+    def newer(self) -> Page:
+        """Return the rows that are shown, and some after them."""
+        shown = self._shown
+        added = self._timeline.oldest(self._query, STEP, shown.rows[0].position)
+        return self._page([*added[::-1], *shown.rows], shown.has_older)._replace(has_newer=len(added) == STEP)
+
+    def around(self, at_ns: int) -> Page:
+        """Return the rows next to a time."""
+        rows = self._timeline.around(self._query, at_ns, STEP)
+        later = sum(row.at_ns > at_ns for row in rows)
+        return self._page(rows, len(rows) - later == STEP)._replace(has_newer=later == STEP)
+
+    def followed(self) -> Page:
+        """Return the newest rows. Thousands can be folded into one, so the older ones are not read again."""
+        shown, head = self._shown, self._timeline.newest(self._query, STEP)
+        if len(head) < STEP:
+            return self._page(head, False)
+        keys, last = {row.key for row in head}, head[-1].position
+        older = (row for row in shown.rows if row.position < last and row.key not in keys)
+        rows = [*head, *(self._latest(row) for row in older if row.overlaps(self._query.filter))]
+        kinds = self._query.listed_kinds
+        added = sum(self._counts[kind] - shown.counts.get(kind, 0) for kind in kinds)
+        if len(rows) - len(shown.rows) != added or len(rows) > 2 * _MAX_ROWS or RowKind.PERIODIC in kinds:
+            return self.newest()
+        return self._page(rows, shown.has_older)
+
+    def held(self) -> Page:
+        """Return the rows that are shown, and count those that have arrived."""
+        shown = self._shown
+        page = self._page([self._latest(row) for row in shown.rows], shown.has_older)
+        keys = {row.key for row in shown.rows}
+        head = self._timeline.newest(self._query, STEP)
+        unseen = sum(
+            row.key not in keys and not (shown.has_older and row.at_ns <= shown.rows[-1].at_ns) for row in head
+        )
+        return page._replace(has_newer=shown.has_newer, unseen=unseen)
+
+    def _latest(self, row: Row) -> Row:
+        if not row.is_lasting:
+            return row
+        since = Query(frozenset({row.kind}), replace(self._query.filter, since_ns=row.at_ns))
+        return next((other for other in self._timeline.oldest(since, STEP) if other.key == row.key), row)
+
+    def _continued(self, known: Sequence[Row]) -> Page:
+        rows, lines, has_older = list(known), 0, True
+        while has_older and lines < _MIN_LINES and len(rows) - len(known) < _MAX_ROWS:
+            added = self._timeline.newest(self._query, STEP, rows[-1].position if rows else None)
+            lines += len(fold([*rows[-1:], *added], self._zone)) - 1
+            rows += added
+            has_older = len(added) == STEP
+        return self._page(rows, has_older)
+
+    def _page(self, rows: Sequence[Row], has_older: bool) -> Page:
+        folded = self._shown.folded if rows == self._shown.rows else fold(rows, self._zone)
+        return Page(rows, folded, has_older, counts=self._counts, incidents=self._timeline.incidents())
+
+
+class Loader:
+    """The timeline of a file, of a live cluster, or of both. `failed` is called as by `Worker`. `close` it."""
+
+    def __init__(self, path: Path | None, live: ClusterSource | None, failed: Callable[[Exception], None]) -> None:
+        self._path, self._live = path, live
+        self._feed = LiveFeed()
+        self._updates = deque[LiveUpdate | None]()  # they outlast a cancelled job, because none may be lost
+        self._timeline: Timeline | None = None
+        self._is_updated = False
+        self._files = ExitStack()
+        self._worker = Worker(failed, self._files.close)
+
+    def update(self) -> None:
+        """Let the next job see what has happened, and the notes as they are now."""
+        live = self._live
+        self._updates.append(None if live is None else self._feed.take(live.log, live.state, live.now_ns()))
+
+    def ask(self, job: Callable[[Timeline], T], then: Callable[[T], None]) -> None:
+        """Run a job in place of any other, and call `then` with its result."""
+        self._worker.forget()
+        self._worker.run(Priority.ROWS, lambda: job(self._updated()), then)
+
+    def close(self) -> None:
+        """End the thread, which closes the file."""
+        self._worker.close()
+
+    def _updated(self) -> Timeline:
+        if self._timeline is None:
+            self._timeline = Timeline(self._path and self._files.enter_context(JournalReader(self._path)))
+        while self._updates or not self._is_updated:
+            self._is_updated = False
+            self._timeline.update(self._updates.popleft() if self._updates else None)
+            self._is_updated = True
+        return self._timeline

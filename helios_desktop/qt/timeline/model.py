@@ -1,0 +1,101 @@
+"""The lines of the timeline as a list model: rows, folded rows and the headings of days."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from PySide6.QtCore import QAbstractListModel, QModelIndex, Qt
+
+from helios_desktop.core.model.formatting import clock_style, date_text, date_time_text
+from helios_desktop.core.timeline.folding import Folded, day_heading
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import Index
+from helios_desktop.qt.widgets.labels import plain_tip
+
+
+class Line(NamedTuple):
+    """One line of the list.
+
+    heading:   the day, if the line is the heading above `row`
+    folded:    the rows that it stands for, which follow it if it `is_open`; empty for a single row
+    is_inside: it is one of those
+    """
+
+    row: Row
+    heading: str = ""
+    folded: Sequence[Row] = ()
+    is_open: bool = False
+    is_inside: bool = False
+
+    @property
+    def key(self) -> str:
+        """What identifies it while other lines come and go."""
+        return f"day {self.heading}" if self.heading else self.row.key
+
+
+class TimelineModel(QAbstractListModel):
+    """`lines` are newest first."""
+
+    def __init__(self, view: ViewContext) -> None:
+        super().__init__()
+        self._view = view
+        self._folded: Sequence[Folded] = ()
+        self._opened: set[str] = set()  # keys of the rows inside, because a folded row can grow at both ends
+        self.lines: list[Line] = []
+        self.places: dict[str, int] = {}
+        """The numbers of the lines by their keys."""
+
+    def show(self, folded: Sequence[Folded]) -> None:
+        """Replace the rows."""
+        self._folded = folded
+        lines = list(self._lines())
+        places = {line.key: place for place, line in enumerate(lines)}
+        if places != self.places:
+            self.beginResetModel()
+            self.lines, self.places = lines, places
+            self.endResetModel()
+        elif lines != self.lines:
+            self.lines = lines
+            self.dataChanged.emit(self.index(0), self.index(len(lines) - 1))
+
+    def toggle(self, line: Line) -> None:
+        """List the rows of a folded line, or hide them again."""
+        keys = {row.key for row in line.folded}
+        self._opened = self._opened - keys if line.is_open else self._opened | keys
+        self.show(self._folded)
+
+    def _lines(self) -> Iterator[Line]:
+        zone, above = clock_style(self._view.times), None
+        ends_ns = (self._view.now_ns, *(ends.row.at_ns for ends in (*self._folded[:1], *self._folded[-1:])))
+        has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
+        for row, rows in self._folded:
+            if has_days and (heading := day_heading(row, above, zone)):
+                yield Line(row, heading)
+            above = row
+            is_open = len(rows) > 1 and bool(self._opened) and any(one.key in self._opened for one in rows)
+            yield Line(row, folded=rows if len(rows) > 1 else (), is_open=is_open)
+            if is_open:
+                yield from (Line(one, is_inside=True) for one in rows)
+
+    def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
+        """Return the number of lines."""
+        return 0 if parent.isValid() else len(self.lines)
+
+    def flags(self, index: Index) -> Qt.ItemFlag:
+        """Let the arrow keys skip headings."""
+        is_row = index.isValid() and not self.lines[index.row()].heading
+        return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable if is_row else Qt.ItemFlag.NoItemFlags
+
+    def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
+        """Return a line as text, with full names."""
+        line = self.lines[index.row()]
+        if role == Qt.ItemDataRole.DisplayRole:
+            return line.heading or line.row.text
+        if role == Qt.ItemDataRole.AccessibleTextRole:
+            return line.heading or self.text_of(line.row)
+        return plain_tip(self.text_of(line.row)) if role == Qt.ItemDataRole.ToolTipRole and not line.heading else None
+
+    def text_of(self, row: Row) -> str:
+        """Return a row with its date, its time and its duration."""
+        at = date_time_text(row.at_ns, clock_style(self._view.times), digits=3, with_zone=True)
+        return "  ".join(filter(None, (f"by {at}" if row.is_by_then else at, row.text, row.duration)))

@@ -1,0 +1,251 @@
+"""The list of the timeline: a click opens a row, and the arrows then step through the rows."""
+
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Final
+
+from PySide6.QtCore import QEvent, QItemSelection, QItemSelectionModel, QRect, Qt, Signal
+from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
+from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
+
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.qt.style.measures import OUTDENT, measures_for
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.timeline.model import Line, TimelineModel
+from helios_desktop.qt.timeline.row_delegate import RowDelegate
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import Index
+
+_MAX_PAINTS: Final = 32
+"""Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
+_MAX_DELAY_MS: Final = 3_000
+_FLAG: Final = QItemSelectionModel.SelectionFlag
+
+
+class RowList(QListView):
+    """A click, Enter, Right and Left open and close a folded row. Selection and scrolling outlast a change of rows."""
+
+    opened = Signal(object)
+    """The user has gone to this `Row`."""
+    copy_requested = Signal()
+    pointed = Signal(object)
+    """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
+
+    def __init__(self, view: ViewContext, model: TimelineModel) -> None:
+        super().__init__()
+        self._view, self._model = view, model
+        self._is_silent = False
+        self._kept: tuple[list[str], str, list[str]] = [], "", []  # keys: selected, current, and in view
+        self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)
+        self.delegate = RowDelegate(view, model)
+        self.setItemDelegate(self.delegate)
+        self.setModel(model)
+        self.setAccessibleName("Timeline")
+        self.setUniformItemSizes(True)
+        self.setProperty("kind", "timeline")
+        self.setFrameShape(QFrame.Shape.NoFrame)
+        self.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerItem)
+        self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self.setMouseTracking(True)
+        self.setSelectionMode(QAbstractItemView.SelectionMode.ExtendedSelection)
+        self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
+        self.viewport().setCursor(Qt.CursorShape.PointingHandCursor)
+        model.modelAboutToBeReset.connect(self._keep)
+        model.modelReset.connect(self._restore)
+        self.newer, self.older = QPushButton(self), QPushButton("Older rows", self)
+        """The first leads to the rows that arrived while the list was held, the second stands in for scrolling."""
+        for button in (self.newer, self.older):
+            button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+            button.hide()
+
+    @property
+    def current(self) -> Row | None:
+        """The row that the user has gone to."""
+        index = self.currentIndex()
+        return self._model.lines[index.row()].row if self.selectionModel().isSelected(index) else None
+
+    def selected_rows(self) -> list[Row]:
+        """Return the selected rows from the top, unfolded."""
+        lines = (self._model.lines[place] for place in sorted(index.row() for index in self.selectedIndexes()))
+        return list({row.key: row for line in lines for row in line.folded or (line.row,)}.values())
+
+    def select(self, is_wanted: Callable[[Row], bool]) -> bool:
+        """Select the first such row without a signal, and unfold it. Return whether there is one."""
+        for line in self._model.lines:
+            if not line.heading and (row := next(filter(is_wanted, line.folded or (line.row,)), None)):
+                if line.folded and not line.is_open:
+                    self._model.toggle(line)
+                self._select(row.key)
+                return True
+        return False
+
+    def scroll_to(self, at_ns: int) -> None:
+        """Bring the row that is nearest to a time into the middle."""
+        lines = self._model.lines
+        if lines:
+            place = min(range(len(lines)), key=lambda place: abs(lines[place].row.at_ns - at_ns))
+            self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
+
+    def point(self, at_ns: int | None) -> None:
+        """Highlight the row in view that is nearest to this time, if the time is among theirs; None for none."""
+        keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, ""
+        if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
+            nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
+        if nearest != self.delegate.pointed:
+            self.delegate.pointed = nearest
+            self.viewport().update()
+
+    def show_others(self, newer: str, *, has_older: bool) -> None:
+        """Offer the rows that are not listed. `newer` is the text of that button, "" for none."""
+        self.newer.setText(newer)
+        self.newer.setVisible(bool(newer))
+        self.older.setVisible(has_older and not self.verticalScrollBar().maximum())
+        for button, top in ((self.newer, 0), (self.older, self.height() - self.older.sizeHint().height())):
+            button.adjustSize()
+            button.move((self.width() - button.width()) // 2, top)
+
+    def show_notice(self, text: str) -> None:
+        """Write why there are no rows; "" if there are some."""
+        if text != self.accessibleDescription():
+            self.setAccessibleDescription(text)
+            self.viewport().update()
+
+    @property
+    def _row_px(self) -> int:
+        return measures_for(self.window().width()).row
+
+    def _in_view(self) -> list[Line]:
+        top = self.verticalScrollBar().value()
+        return self._model.lines[top : top + self.viewport().height() // self._row_px + 1]
+
+    @contextmanager
+    def _silently(self) -> Iterator[None]:
+        """Change the list without reporting that the user did."""
+        was_silent, self._is_silent = self._is_silent, True
+        try:
+            yield
+        finally:
+            self._is_silent = was_silent
+
+    def _select(self, key: str) -> None:
+        # `setCurrentIndex` would extend the selection while the Shift key of a shortcut is down.
+        with self._silently():
+            self.selectionModel().setCurrentIndex(self._model.index(self._model.places[key]), _FLAG.ClearAndSelect)
+
+    def _keep(self) -> None:
+        lines, current = self._model.lines, self.current
+        in_view = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
+        self._kept = (
+            [lines[index.row()].key for index in self.selectedIndexes()],
+            current.key if current else "",
+            in_view,
+        )
+
+    def _restore(self) -> None:
+        (selected, current, in_view), model = self._kept, self._model
+        selection = QItemSelection()
+        for index in (model.index(model.places[key]) for key in selected if key in model.places):
+            selection.select(index, index)
+        self.doItemsLayout()
+        with self._silently():
+            self.selectionModel().setCurrentIndex(model.index(model.places.get(current, -1)), _FLAG.NoUpdate)
+            self.selectionModel().select(selection, _FLAG.ClearAndSelect)
+        tops = (model.places[key] - offset for offset, key in enumerate(in_view) if key in model.places)
+        self.verticalScrollBar().setValue(next(tops, 0))
+
+    def _open(self, line: Line) -> None:
+        self._select(line.key)
+        if line.folded:
+            self._model.toggle(line)
+        else:
+            self.opened.emit(line.row)
+
+    def _pressed_line(self, event: QMouseEvent) -> Line | None:
+        """Return what was painted under the pointer: the event may have waited while rows were added."""
+        # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
+        now_ms = time.monotonic_ns() // 1_000_000
+        waited_ms = (now_ms - event.timestamp()) % 2**32
+        painted = (keys for at_ms, keys in reversed(self._paints) if at_ms <= now_ms - waited_ms)
+        keys = next(painted, []) if waited_ms < _MAX_DELAY_MS else []
+        keys, offset = keys or [line.key for line in self._in_view()], int(event.position().y()) // self._row_px
+        place = self._model.places.get(keys[offset]) if 0 <= offset < len(keys) else None
+        return None if place is None or self._model.lines[place].heading else self._model.lines[place]
+
+    def currentChanged(self, current: Index, previous: Index) -> None:
+        """Open the row that the user has stepped to."""
+        super().currentChanged(current, previous)
+        if not self._is_silent and current.isValid():
+            line = self._model.lines[current.row()]
+            self.opened.emit(line.folded[0] if line.folded else line.row)
+
+    def focusInEvent(self, event: QFocusEvent) -> None:
+        """Let Qt make the first row the current one, which is no selection by the user."""
+        with self._silently():
+            super().focusInEvent(event)
+
+    def mousePressEvent(self, event: QMouseEvent) -> None:
+        """Open a row."""
+        if (line := self._pressed_line(event)) is None:
+            return
+        if event.button() is not Qt.MouseButton.LeftButton:
+            if not self.selectionModel().isSelected(self._model.index(self._model.places[line.key])):
+                self._select(line.key)  # for the context menu
+        elif event.modifiers():
+            with self._silently():
+                super().mousePressEvent(event)
+        else:
+            self._open(line)
+
+    def mouseReleaseEvent(self, _event: QMouseEvent) -> None:
+        """Do nothing: another row may be under the pointer by now."""
+
+    def mouseDoubleClickEvent(self, _event: QMouseEvent) -> None:
+        """Do nothing more than the first click did."""
+
+    def mouseMoveEvent(self, event: QMouseEvent) -> None:
+        """Report the time under the pointer. A drag selects nothing, because a click can move the rows."""
+        if not event.buttons():
+            super().mouseMoveEvent(event)
+            index = self.indexAt(event.position().toPoint())
+            self.pointed.emit(self._model.lines[index.row()].row.at_ns if index.isValid() else None)
+
+    def leaveEvent(self, event: QEvent) -> None:
+        """Report that no row is under the pointer."""
+        super().leaveEvent(event)
+        self.pointed.emit(None)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Open a row with Enter or Space, and copy the selection."""
+        line = self._model.lines[self.currentIndex().row()] if self.currentIndex().isValid() else None
+        toggle = line and line.folded and (Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right)
+        if line is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space, toggle):
+            self._open(line)
+        elif event.matches(QKeySequence.StandardKey.Copy):
+            self.copy_requested.emit()
+        else:
+            super().keyPressEvent(event)
+
+    def keyboardSearch(self, search: str) -> None:
+        """Do nothing, so that typing by accident does not move the selection."""
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        """Say why the list is empty, and remember which rows are visible."""
+        super().paintEvent(event)
+        if not self._model.lines:
+            painter = QPainter(self.viewport())
+            painter.setFont(ui_font(measures_for(self.window().width()).body))
+            painter.setPen(self._view.theme.text_secondary)
+            area = QRect(OUTDENT, 0, self.width(), self._row_px)
+            painter.drawText(area, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())
+        keys = [line.key for line in self._in_view()]
+        if not self._paints or self._paints[-1][1] != keys:
+            self._paints.append((time.monotonic_ns() // 1_000_000, keys))
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Follow the size of the window, which determines the height of rows, and keep the opened row in view."""
+        super().resizeEvent(event)
+        self.doItemsLayout()
+        if self.current is not None and event.size().height() < event.oldSize().height():
+            self.scrollTo(self.currentIndex())
