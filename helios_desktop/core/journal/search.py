@@ -341,9 +341,3 @@ def first_led_ns(reader: JournalReader) -> int | None:
     number = next_of(Search(reader, _LEADER_CHANGES), -1, 1)
     row = None if number is None else reader.rows((number,)).get(number)
     return None if row is None else row.at_ns
-
-
-def latest_of_type(reader: JournalReader, event_type: str, before: int, limit: int) -> list[tuple[int, int, str]]:
-    """Return number, time and node of the latest notable events of a type below a number, newest first."""
-    sql = "SELECT id, at_ns, node FROM event WHERE type = ? AND id < ? ORDER BY id DESC LIMIT ?"
-    return check_types(list[tuple[int, int, str]], reader.select(sql, event_type, before, limit))

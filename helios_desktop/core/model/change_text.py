@@ -1,7 +1,7 @@
-"""Changes as the timeline words them, and the steps of an incident, in which nothing is said twice."""
+"""Changes as the timeline words them."""
 
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from helios_desktop.core.model.event import (
     BY_THEN,
@@ -15,26 +15,11 @@ from helios_desktop.core.model.event import (
     one_line,
     summary,
 )
-from helios_desktop.core.model.formatting import age_text, count_text, duration_text, latency_text, size_text
-from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
+from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
+from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
-_SAID_BY: Final = {
-    "connection_lost": ("node_unreachable", "status_timeout", "peer_change"),
-    "status_timeout": ("node_unreachable",),
-    "leader_lost": ("node_unreachable",),
-    "status_resumed": ("node_reachable", "node_restarted", "node_crashed"),
-    "node_reachable": ("node_restarted", "node_crashed"),
-    "node_restarted": ("node_crashed",),
-    "gap": ("status_resumed", "node_reachable", "node_restarted", "node_crashed"),
-    "error": ("node_unreachable",),
-}
-"""An event adds nothing to one of these types about the same node at about the same time."""
-_SAID_BY_ROLE: Final = {"leader": ("leader_change",), "follower": ("node_restarted", "node_crashed")}
-_SAME_TIME_NS: Final = 12 * NS
-"""Two status periods, and a little more."""
 _ADDED_WORDS: Final = {
     "snapshot": "took a at in",
     "state_change": "became",
@@ -48,25 +33,6 @@ _ADDED_WORDS: Final = {
 
 Only for the types that the timeline looks up in that index.
 """
-
-
-class ChangeLine(NamedTuple):
-    """A change below a row of the timeline, and how many times it was repeated at once.
-
-    number: that of its event; negative for a moment of an incident that has no event
-    is_exact: False if its time is not known to a fraction of a second
-    """
-
-    number: int
-    at_ns: int
-    text: str
-    times: int = 1
-    is_exact: bool = True
-
-    @property
-    def counted_text(self) -> str:
-        """The text, with the number of times if there were several."""
-        return self.text + (f" ×{count_text(self.times)}" if self.times > 1 else "")
 
 
 def change_text(event: Event, subject: str) -> tuple[str, str]:
@@ -138,59 +104,6 @@ def subject_of(event: Event, titles: Mapping[str, str]) -> str:
     if event.type in ("term_change", "subscription", "monitor_suspended"):
         return event.node  # it does not matter whose message showed these
     return event.node or titles.get(event.observer, event.observer)
-
-
-def change_line(number: int, event: Event, subject: str) -> ChangeLine:
-    """Return a change as one line."""
-    return ChangeLine(number, event.at_ns, " ".join(change_text(event, subject)).strip(), 1, not event.follows_gap)
-
-
-def incident_lines(
-    events: Sequence[tuple[int, Event]], titles: Mapping[str, str], incident: Incident | None
-) -> list[ChangeLine]:
-    """Return the steps of an incident, or of a period without data, from its numbered changes, oldest first."""
-    lines: list[ChangeLine] = []
-    has_loss = False
-    for number, event in without_duplicates(events):
-        subject, at_ns = subject_of(event, titles), event.at_ns
-        if event.type == "node_unreachable" and incident is not None and not has_loss:
-            has_loss = True
-            if at_ns - incident.since_ns <= _SAME_TIME_NS:
-                # It is only concluded after some seconds, often after the election that it caused.
-                at_ns = min(at_ns, incident.since_ns)
-                subject += (
-                    ", the leader," if incident.faults[0].was_leader and incident.faults[0].node == subject else ""
-                )
-        line = change_line(number, event, subject)
-        if isinstance(event.body, NodeRestarted):  # only the next report of its uptime shows that
-            line = line._replace(text=f"{subject} restarted", is_exact=False)
-            at_ns = max(at_ns - event.body.new_uptime_ns, 0 if incident is None else incident.since_ns)
-        # Of two lines at the same time, the loss of a node is the cause.
-        lines.insert(0 if event.type == "node_unreachable" else len(lines), line._replace(at_ns=at_ns))
-    merged: list[ChangeLine] = []
-    for line in sorted(lines, key=lambda line: line.at_ns):
-        if merged and merged[-1].text == line.text:
-            merged[-1] = merged[-1]._replace(times=merged[-1].times + 1)
-        else:
-            merged.append(line)
-    return merged
-
-
-def without_duplicates(events: Sequence[tuple[int, Event]]) -> list[tuple[int, Event]]:
-    """Return the numbered events that add something to the others."""
-    times_ns: dict[tuple[str, str], list[int]] = {}
-    for _number, event in events:
-        times_ns.setdefault((event.type, event.node), []).append(event.at_ns)
-    return [(number, event) for number, event in events if not _is_said(event, times_ns)]
-
-
-def _is_said(event: Event, times_ns: Mapping[tuple[str, str], Sequence[int]]) -> bool:
-    body = event.body
-    better = _SAID_BY_ROLE.get(body.new_state.lower()) if isinstance(body, StateChange) else _SAID_BY.get(event.type)
-    others_ns = [at_ns for other in better or () for at_ns in times_ns.get((other, event.node), ())]
-    if isinstance(body, ServerError):  # these go on for as long as the node is down
-        return body.node_stopped and bool(others_ns)
-    return any(abs(at_ns - event.at_ns) <= _SAME_TIME_NS for at_ns in others_ns)
 
 
 def types_worded_with(phrase: Sequence[str]) -> list[str]:

@@ -337,9 +337,9 @@ def paragraph(strong: str, text: str = "") -> str:
     return f"<p>{_emphasized(strong, text)}</p>"
 
 
-def link_line(text: str, link: str) -> str:
+def link_line(text: str, link: str, theme: Theme) -> str:
     """Return a paragraph that is a link."""
-    return f'<p><a class="source" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
+    return f'<p><a style="color:{theme.accent.name()}" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
 
 
 def section(title: str, *body: str) -> str:

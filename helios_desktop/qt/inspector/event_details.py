@@ -170,7 +170,11 @@ class EventDetails(DetailsPage):
     def _during(self, at_ns: int) -> str:
         lasting = {incident.key for incident in self._view.state.open_incidents}
         return "".join(
-            link_line(self._view.names.shorten(one.text()), f"{_INCIDENT}{one.opened_ns}")
+            link_line(
+                self._view.names.shorten(as_sentence(one.text(), next(iter(one.nodes), ""))),
+                f"{_INCIDENT}{one.opened_ns}",
+                self._view.theme,
+            )
             for one in self._incidents()
             if one.since_ns <= at_ns and (one.key in lasting or at_ns <= (one.until_ns or 0))
         )

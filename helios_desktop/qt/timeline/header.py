@@ -23,6 +23,7 @@ from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind,
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
+_TITLE_FROM_PX: Final = 800
 _WORDS_FROM_PX: Final = 980
 """In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
 
@@ -43,6 +44,13 @@ class _FilterField(SearchField):
             event.ignore()
             return False
         return super().event(event)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        popup = self.completer().popup()
+        if popup and popup.isVisible() and popup.currentIndex().isValid() and event.text() == "\r":
+            event.ignore()  # Enter takes the completion, and the focus stays
+        else:
+            super().keyPressEvent(event)
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
         super().focusOutEvent(event)
@@ -204,7 +212,7 @@ class TimelineHeader(QWidget):
         """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
         has_words = self.width() >= scaled(_WORDS_FROM_PX)
-        self._title.setVisible(has_words)
+        self._title.setVisible(has_words or (self.more_graphs.isHidden() and self.width() >= scaled(_TITLE_FROM_PX)))
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
             button.show_parts(button.accessibleName() if has_words else "", symbol)
             show_tip(button, "" if has_words else button.accessibleName())
@@ -221,8 +229,9 @@ class TimelineHeader(QWidget):
             first.addWidget(part, int(part is self.chips))
         second.setContentsMargins(0, 2, 0, 2)
         second.setSpacing(PADDING)
-        for part in (self.search, self.nodes, self.message):
-            second.addWidget(part, int(part is not self.nodes))
+        second.addWidget(self.search, 1)
+        second.addWidget(self.nodes)
+        second.addWidget(self.message, 1)
         self.news.hide()
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):

@@ -142,7 +142,9 @@ class Loader:
 
     def _updated(self) -> Timeline:
         if self._timeline is None:
-            self._timeline = Timeline(self._path and self._files.enter_context(JournalReader(self._path)))
+            self._timeline = Timeline(
+                None if self._path is None else self._files.enter_context(JournalReader(self._path))
+            )
         while self._updates or not self._is_updated:
             self._is_updated = False
             self._timeline.update(self._updates.popleft() if self._updates else None)

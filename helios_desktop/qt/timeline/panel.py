@@ -262,7 +262,9 @@ class TimelinePanel(QWidget):
 
     def _show_status(self) -> None:
         page, query = self.page, self.query
-        counts = {kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page}
+        counts: dict[RowKind, int] = {
+            kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page
+        }
         if self._periodic is not None:
             counts[RowKind.PERIODIC] = self._periodic
         self.header.show_counts(counts, query.listed_kinds, self._problem)

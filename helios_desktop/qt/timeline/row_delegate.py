@@ -23,7 +23,6 @@ from helios_desktop.qt.wording.event_text import fault_symbol, lasting_colour
 _SYMBOL_PX: Final = 14
 _SYMBOLS: Final = {
     "snapshot": "database",
-    "leader_change": "star",
     "peer_change": "plus",
     "outage": "cross",
     "no_data": "question",
@@ -114,6 +113,8 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
 def _symbol(row: Row) -> str:
     if row.fault is not None and row.incident is not None:
         return fault_symbol(row.fault, row.incident)
+    if row.kind is RowKind.ELECTIONS and "became leader" in row.subject:
+        return "star"
     return _SYMBOLS.get(row.type, "dot" if row.severity < Severity.WARNING else "warning")
 
 
