@@ -104,7 +104,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     )
     yield Action(
         "events.incidents",
-        "Show outages and &faults",
+        "Show &incidents",
         partial(_show_only, panels, RowKind.OUTAGES, RowKind.FAULTS),
         MenuSection.EVENTS,
         "Ctrl+Shift+I",

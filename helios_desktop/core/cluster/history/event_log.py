@@ -131,6 +131,11 @@ class EventLog:
                 return number
         return NOT_KEPT
 
+    @property
+    def facets(self) -> Sequence[Facet]:
+        """All facets. Their positions are the codes in `columns`."""
+        return self._facets
+
     def columns(self, since: int, until: int | None = None) -> tuple[Int64s, Codes]:
         """Return copies of the times (ns) and facet codes of the events in [since, until), oldest first."""
         start, stop = max(since, self.first), min(self._end, self._end if until is None else until)
