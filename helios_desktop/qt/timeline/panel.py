@@ -27,6 +27,7 @@ from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import say_at_pointer
 
 Span = tuple[int, int]
 
@@ -49,7 +50,7 @@ class TimelinePanel(QWidget):
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
         self.page, self.is_loading = Page(), False
-        self._copier = EventCopier(self.rows, self.model, self.read, self.header.show_message)
+        self._copier = EventCopier(self.rows, self.model, self.read, say_at_pointer)
         self._origin: tuple[Path | None, ClusterSource | None] = None, None
         self._loader: Loader | None = None
         self._file: OpenFile | None = None

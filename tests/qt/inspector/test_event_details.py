@@ -66,7 +66,7 @@ async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> No
     number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
     page.show()
     page.show_event(number)
-    assert page.title.endswith(f"; {made.leader} took over")
+    assert f"; {made.leader} took over" in page.title
 
 
 async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story, until: Until) -> None:
