@@ -55,7 +55,7 @@ def csv_header() -> str:
 
 def table_cells(row: Row, event: Event | None, zone: tzinfo | None) -> tuple[str, str, str, str, str]:
     """Return the time by our clock, the severity, whom the row is about, its sentence and its duration."""
-    server = "" if event is None or event.is_derived else subject_of(event, {})
+    server = "" if event is None or event.is_derived else subject_of(event)
     time, about = moment(row.at_ns, zone).isoformat(" ", "milliseconds"), ", ".join(row.nodes) or server or "cluster"
     return time, row.severity.name.lower(), about, plain_numbers(row.text), plain_numbers(row.duration)
 

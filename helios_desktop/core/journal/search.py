@@ -108,13 +108,6 @@ class Search:
         end = max(first, self._end) if stopped_at is None else stopped_at.id + 1
         return _page(found, first, end, stopped_at)
 
-    def newest(self, before: int) -> Generator[tuple[int, Event]]:
-        """Yield the matches below `before` with their numbers, newest first. Close it before the reader."""
-        with self._reader.snapshot(), closing(self._candidates(0, before, is_backwards=True)) as candidates:
-            for stored in filter(self._has_text, candidates):
-                if (event := stored.event()) is not None:
-                    yield stored.id, event
-
     def _scan(
         self, first: int, end: int, limit: int, *, is_backwards: bool
     ) -> tuple[list[StoredEvent], StoredEvent | None]:

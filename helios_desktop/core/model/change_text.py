@@ -1,6 +1,6 @@
 """Changes as the timeline words them."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.model.event import (
@@ -99,11 +99,11 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
     return (f"{what},", f"term {term}") if term else (what, "")
 
 
-def subject_of(event: Event, titles: Mapping[str, str]) -> str:
-    """Return the node that an event is about, otherwise the title of the server that reported it."""
+def subject_of(event: Event) -> str:
+    """Return the node that an event is about, otherwise the server that reported it."""
     if event.type in ("term_change", "subscription", "monitor_suspended"):
         return event.node  # it does not matter whose message showed these
-    return event.node or titles.get(event.observer, event.observer)
+    return event.node or event.observer
 
 
 def types_worded_with(phrase: Sequence[str]) -> list[str]:
@@ -115,9 +115,9 @@ def types_worded_with(phrase: Sequence[str]) -> list[str]:
     ]
 
 
-def change_sentence(event: Event, subject: str | None = None) -> tuple[str, str]:
+def change_sentence(event: Event) -> tuple[str, str]:
     """Return `change_text` for a row of its own."""
-    subject = subject_of(event, {}) if subject is None else subject
+    subject = subject_of(event)
     what, more = change_text(event, subject)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""
     return (what, more) if more else (as_sentence(what, subject, peer), "")

@@ -200,9 +200,13 @@ class TimelinePanel(QWidget):
     def _is_held(self) -> bool:
         if self._origin[1] is None or not self._has_page:
             return False
-        # Periodic messages arrive so fast that a selected one would leave the view.
-        is_reading = self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
-        return self._view.is_paused or self.rows.verticalScrollBar().value() > 0 or is_reading or self.page.has_newer
+        is_scrolled = self.rows.verticalScrollBar().value() > 0
+        return self._view.is_paused or is_scrolled or self._is_reading or self.page.has_newer
+
+    @property
+    def _is_reading(self) -> bool:
+        """Periodic messages arrive so fast that a selected row would leave the view."""
+        return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
     def _may_lack(self, at_ns: int) -> bool:
         rows = self.page.rows
@@ -211,7 +215,7 @@ class TimelinePanel(QWidget):
         )
 
     def _show_query(self) -> None:
-        """Begin again with the newest rows, or with those next to the opened one."""
+        """Begin again with the newest rows. The opened one stays selected if it is among them."""
         self._has_page, self._periodic = False, None
         current = self.rows.current
 
@@ -299,7 +303,8 @@ class TimelinePanel(QWidget):
 
     def _follow_present(self) -> None:
         if not self._is_opening:
-            self.rows.selectionModel().clear()
+            if self._is_reading or ((row := self.rows.current) is not None and row.incident is not None):
+                self.rows.selectionModel().clear()
             self._load(Pager.newest, self.rows.scrollToTop)
 
     def _show_newest(self) -> None:
@@ -330,7 +335,9 @@ class TimelinePanel(QWidget):
             self.scroll_to(shown.incident.since_ns, is_its)
 
     def _show_notes(self) -> None:
-        self._load(Pager.newest)
+        current = self.rows.current
+        is_scrolled = self.rows.verticalScrollBar().value() > 0
+        self._load(partial(Pager.around, at_ns=current.at_ns) if current and is_scrolled else Pager.newest)
 
     def _show_menu(self, at: QPoint) -> None:
         if (index := self.rows.indexAt(at)).isValid():

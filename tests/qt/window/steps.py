@@ -16,9 +16,9 @@ async def loaded(window: MainWindow, until: Until) -> None:
 
 
 async def click_event(window: MainWindow, number: int, until: Until) -> None:
-    """List all kinds of rows, and click that of an event."""
+    """List all rows except periodic messages, and click that of an event."""
     timeline = window.panels.timeline
-    timeline.header.chips.choose(*RowKind)
+    timeline.header.chips.choose(*set(RowKind) - {RowKind.PERIODIC})
     await loaded(window, until)
     while True:
         lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
