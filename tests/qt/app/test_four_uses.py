@@ -88,7 +88,8 @@ async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, p
     leader = window.view.health.leader
     click(panels.demo.leader)
     await until(lambda: panels.header.headline.text == f"{leader} is stopped")
-    await until(lambda: "took over" in timeline(window))
+    await until(lambda: f"{leader}, the leader, is stopped" in timeline(window))
+    await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
 
 
 async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost, until: Until) -> None:
