@@ -23,6 +23,7 @@ from tests.tools.benchmarks import (
     recording,
     results,
     start,
+    timeline_filter,
     window,
 )
 from tests.tools.benchmarks.figure import Figure
@@ -43,9 +44,10 @@ MEASURES: Final[dict[int, Callable[[bool], list[Figure]]]] = {
     12: logs.measure,
     13: fleet.measure,
     14: many_metrics.measure,
+    15: timeline_filter.measure,
 }
 """Each takes `is_tiny`: the tests run it at a size that only shows that it works."""
-SLOW_ROWS: Final = frozenset({6, 7})
+SLOW_ROWS: Final = frozenset({6, 7, 15})
 """Each takes about ten minutes, and runs only if it is named."""
 LINE: Final = "{:>2}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
 

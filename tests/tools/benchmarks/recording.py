@@ -33,7 +33,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     """Return the best of some runs of each, in turn with starts of the window without a recording."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        path = _recording(folder, 0.05) if is_tiny else _recording(ROOT / "build" / "bench", HOURS)
+        path = week(folder, is_tiny=is_tiny)
         older = _as_older_version(path, folder / "older.helios")
         rounds = [
             (
@@ -53,6 +53,11 @@ def measure(is_tiny: bool) -> list[Figure]:
         Figure("a recorded week: write its report", report_s, "s", most=3, peer=start),
         Figure("incidents of an older version's recording", older_s, "s", most=1.5, peer=Peer("a current one", list_s)),
     ]
+
+
+def week(folder: Path, *, is_tiny: bool) -> Path:
+    """Return the recorded week; if `is_tiny`, three minutes, which are put into `folder`."""
+    return _recording(folder, 0.05) if is_tiny else _recording(ROOT / "build" / "bench", HOURS)
 
 
 def _as_older_version(path: Path, copy: Path) -> Path:
