@@ -255,7 +255,7 @@ class Event(Struct, frozen=True, gc=False):
     timestamp:   the server's own text, "" if there is none
     observer:    the gateway that reported it
     node:        the node that it is about, "" for the cluster or the connection
-    observation: the observation that showed it, with the raw text
+    observation: the server's report of it, otherwise the observation that showed it, with the raw text
     evidence:    for an inferred event, the observations that it follows from, oldest first: the last one that still
                  showed the old state, and the one that showed the new one. For a pushed event, those that completed it
     after_ns:    an inferred event happened after this time and until `at_ns`; None if there is no earliest time

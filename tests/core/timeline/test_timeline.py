@@ -77,6 +77,22 @@ def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, f
                 assert sum(event is not None and not event.is_derived for _row, event in found) == 1
 
 
+@pytest.mark.parametrize(
+    ("name", "status"),
+    [("Follower", {"state": "Follower", "term": 100}), ("added", {"peers": ["node2", "node3", "node4"]})],
+)
+def test_message_is_kept_and_found_although_a_status_showed_its_change_first(name: str, status: dict[str, Any]) -> None:
+    scene = Guide()
+    scene.data |= status
+    scene.run(5)
+    scene.frame(GATEWAY, *message(name, 0), mark="mark0x")
+    sent = scene.observations[-1]
+    with timelines(scene.observations) as (from_memory, from_file, _both):
+        for timeline in (from_memory, from_file):
+            found = timeline.with_events(Query(filter=EventFilter(text="mark0x")))
+            assert [event.observation for _row, event in found if event] == [sent]
+
+
 @pytest.mark.slow
 @examples(25)
 @given(

@@ -56,6 +56,8 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
         earlier,
         body=_fill_body(first.body, second.body),
         timestamp=first.timestamp,
+        observer=first.observer,
+        observation=first.observation,
         evidence=(*earlier.evidence, pushed.observation),
         completes=earlier,
         is_pushed=True,
