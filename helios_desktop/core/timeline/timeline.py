@@ -87,7 +87,7 @@ class Timeline:
         self._index, self._context = EventIndex(self._reader), Context(is_recorded=self._reader is not None)
         self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
         self._live: LiveUpdate | None = None
-        self._has_runs = False
+        self._had_live_run: bool | None = None  # whether the file had it when its runs were read; None before
         self._read_until = self._stored_until = 0  # events below the second number are read from the file
         self._chunk_count = (0, 0)  # a number of an event, and how many chunks began before it
         self._others: list[Row] = []  # the rows of the context, and notes
@@ -139,8 +139,11 @@ class Timeline:
             self._periodic.end = self._stored_until = end
         first, until = self._read_until, min(end, self._stored_until)
         is_thinned = _count_chunks(reader, self._chunk_count[0]) < self._chunk_count[1]
-        if not self._has_runs or is_thinned or (self._live is None and first < until):
+        # The time since the previous run is only known to be missing once the live run has been written.
+        has_live_run = self._live is not None and end > self._live.start
+        if has_live_run is not self._had_live_run or is_thinned or (self._live is None and first < until):
             self._read_runs(reader)
+            self._had_live_run = has_live_run
         if is_thinned and self._periodic is not None:
             stored = {head[1] for head in event_heads(reader, 0, end)}.union(self._index.kept.numbers())
             self._index.keep(stored.__contains__, end)
@@ -167,7 +170,6 @@ class Timeline:
             self._context.add(-1, event)
         if (span_ns := reader.span_ns()) is not None:
             self._context.first_ns = span_ns[0]
-        self._has_runs = True
 
     # --- Asking -------------------------------------------------------------------------------------------------------
 

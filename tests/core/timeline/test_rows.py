@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.journal.events import event_row as stored_row
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
@@ -18,7 +19,9 @@ from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.folding import day_heading, fold
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
-from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
+from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
+from tests.core.cluster.incidents.test_story_demo import Demo
 from tests.core.cluster.scene import THREE, Scene, three_live
 from tests.core.journal.life import record
 from tests.core.timeline.timelines import followed, journal_of, recorded, rows_of
@@ -54,6 +57,31 @@ def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -
         assert outage.incident.sentence.startswith("Writes were stopped for 16.9")
         inside = EventFilter(since_ns=outage.at_ns + 5 * NS, until_ns=outage.at_ns + 6 * NS)
         assert timeline.counts(inside, {RowKind.OUTAGES, RowKind.FAULTS}) == {RowKind.OUTAGES: 1, RowKind.FAULTS: 2}
+
+
+@pytest.mark.slow
+def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) -> None:
+    demo = Demo()
+    demo.run(16)
+    first, second = sorted(node for node in demo.state.members if node != demo.state.health.leader)[:2]
+    for faults, seconds in (
+        ((Partition((second,)),), 30),
+        ((Heal(),), 35),
+        ((Stop(first), Stop(second)), 30),
+        ((Start(first), Start(second)), 30),
+    ):
+        for fault in faults:
+            demo.cluster.inject(fault)
+        demo.run(seconds)
+    with recorded(demo.observations, tmp_path / "a") as from_file:
+        for timeline in (from_file, followed(demo.observations, every=10)):
+            partition, *stops = rows_of(timeline, Query(frozenset({RowKind.FAULTS})))
+            (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
+            assert partition.text.startswith(f"{second} was partitioned.")
+            assert sorted(row.subject for row in stops) == [f"{first} was stopped.", f"{second} was stopped."]
+            assert outage.text == f"Writes were stopped. {first} and {second} were stopped, so there was no quorum."
+            assert outage.at_ns > partition.until_ns + 25 * NS
+            assert outage.until_ns > outage.at_ns + 15 * NS
 
 
 @pytest.mark.slow
@@ -159,6 +187,25 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
             "node1 was leader, term 1",
         ]
         assert [row.type for row in timeline.around(Query(), first.now_ns, 1)] == ["note", "no_data"]
+
+
+def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(tmp_path: Path) -> None:
+    first, second = calm(three_live(), 10), Scene()
+    second.now_ns = first.now_ns + 60 * NS
+    second.live(*THREE)
+    observations = calm(second, 10).observations
+    record(tmp_path / "a", first.observations)
+    began_ns = observations[0].received_ns - 1
+    live, feed = blank_projection(began_ns, began_ns // 1_000), LiveFeed()
+    for observation in observations:
+        live.apply(observation)
+    with JournalReader(tmp_path / "a") as reader:
+        timeline = Timeline(reader)
+        timeline.update(feed.take(live.log, live.state, second.now_ns))
+        record(tmp_path / "a", observations)
+        timeline.update(feed.take(live.log, live.state, second.now_ns))
+        assert said(timeline) == said(read_timeline(reader))
+        assert "No data. Nothing was recorded: Helios Desktop was not running. 1 min" in said(timeline)
 
 
 def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:

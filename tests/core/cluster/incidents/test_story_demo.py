@@ -45,11 +45,13 @@ class Demo:
         self.cluster = SimulatedCluster(simulation, now_ns=lambda: 0, speed=1, since_ns=1_800_000_000 * NS)
         self.state = ClusterState()
         self.incidents: dict[tuple[str, int], Incident] = {}
+        self.observations: list[Observation] = []
 
         self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._see)
         self._second = 0
 
     def _see(self, observation: Observation) -> None:
+        self.observations.append(observation)
         self.state, events = fold(self.state, observation)
         self.incidents |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
 
