@@ -45,7 +45,7 @@ from helios_desktop.qt.widgets.table_model import TableModel
 
 TURNED_OFF: Final = "Turned off"
 _HEADING_PX: Final = 6
-"""The first heading is this much higher than a row, like the tabs of the timeline."""
+"""The first heading is this much higher than a row, like the chips of the timeline."""
 _SIGN_PX: Final = 28
 _VALUE_PX: Final = 60
 _NOTE_PX: Final = 62

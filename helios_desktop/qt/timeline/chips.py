@@ -19,7 +19,8 @@ from helios_desktop.qt.widgets.labels import show_kind
 _GAP_PX: Final = 4
 _SHORT_FROM: Final = 10_000
 _TIPS: Final = {
-    RowKind.OUTAGES: "Times in which writes were stopped",
+    RowKind.OUTAGES: "Times in which writes were stopped. Those in which they only may have paused are under Other.",
+    RowKind.ELECTIONS: "Changes of leader and of role. One election can have several rows.",
     RowKind.PERIODIC: "Status and metrics messages. They are listed only on request.",
     RowKind.OTHER: "Times without data, planned work and other changes",
     RowKind.STEPS: "Steps of connecting, of elections and of incidents. They are listed only on request.",

@@ -15,6 +15,7 @@ from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd_logs.observations import observations_of
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.folding import day_heading, fold
@@ -24,6 +25,7 @@ from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.core.cluster.incidents.test_story_demo import Demo
 from tests.core.cluster.scene import THREE, Scene, three_live
 from tests.core.journal.life import record
+from tests.core.sources.etcd_logs.real_logs import whole_history
 from tests.core.timeline.timelines import followed, journal_of, recorded, rows_of
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
@@ -106,6 +108,18 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
 
 
 @pytest.mark.slow
+@pytest.mark.slow
+def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
+    timeline = followed(list(observations_of(whole_history("learner"))))
+    changes = [
+        "m4 was added to the cluster.",
+        "The membership changed (m4 promoted).",
+        "m4 was removed from the cluster.",
+    ]
+    assert said(timeline, RowKind.MEMBERSHIP) == changes
+    assert not [text for text in said(timeline, RowKind.OTHER) if "membership" in text]
+
+
 def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed(tmp_path: Path) -> None:
     observations = read_recording(RECORDINGS / "etcd-5.json.xz").observations
     begun = [seen for seen in observations if seen.received_ns < observations[0].received_ns + 100 * NS]
