@@ -110,7 +110,8 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
     metavar="KIND",
     type=click.Choice([*(kind.value for kind in RowKind), "all"]),
     callback=_read_kinds,
-    help=f"Only rows of this kind; can be repeated: {', '.join(RowKind)} or all. Default: all but periodic and steps.",
+    help=f"Only rows of this kind; can be repeated: {', '.join(RowKind)} or all. "
+    "Default: all but periodic and steps; for frames, all.",
 )
 @click.option(
     "--text", "typed", metavar="TEXT", callback=_read_filter, help="Only rows that the timeline's filter finds with it."
@@ -145,7 +146,7 @@ async def export(
     """Save the rows of `source` in a file, as `write_file` does. Returns the exit code."""
     typed = replace(options.typed, types=options.types or options.typed.types)
     is_default = file_format.has_rows and not options.kinds and typed.types is None
-    kinds = options.kinds
+    kinds = options.kinds if file_format.has_rows else options.kinds or ALL_KINDS
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 

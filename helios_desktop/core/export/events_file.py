@@ -29,7 +29,7 @@ from helios_desktop.core.system.atomic_file import (
     write_error,
 )
 from helios_desktop.core.system.threads import IsCancelled, Progress
-from helios_desktop.core.timeline.row import ALL_KINDS, Query
+from helios_desktop.core.timeline.row import Query
 
 
 @dataclass(frozen=True)
@@ -46,11 +46,6 @@ class ExportRequest:
     query: Query = field(default_factory=Query)
     zone: tzinfo | None = UTC
     is_complete: bool = True
-
-    @property
-    def written_query(self) -> Query:
-        """The query for this format: raw messages are of all kinds, unless some are chosen."""
-        return self.query if self.format.has_rows or self.query.kinds else Query(ALL_KINDS, self.query.filter)
 
 
 @dataclass(frozen=True)
@@ -79,7 +74,7 @@ def _open_source(source: EventSource, query: Query) -> Iterator[SourceReader]:
 
 def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list[str]:
     """Return at most `limit` lines of an export, without its header. Call it in a thread. Raises `ExportError`."""
-    with _open_source(source, request.written_query) as reader:
+    with _open_source(source, request.query) as reader:
         return list(islice(request.format.lines(reader, request.zone), limit))
 
 
@@ -105,7 +100,7 @@ def write_export(
     if source.path is not None:
         check_not_source(path, source.path)
     file_format, job, written = request.format, Job(progress, is_cancelled), 0
-    with _open_source(source, request.written_query) as reader:
+    with _open_source(source, request.query) as reader:
         meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
         if file_format.is_json:
             counts = _count_by_type(reader, file_format, job)

@@ -135,7 +135,7 @@ class Format(StrEnum):
         "frames",
         "Raw messages",
         ".jsonl",
-        "the received messages, unchanged; with periodic ones unless kinds are chosen",
+        "the received messages, unchanged",
         _frame_lines,
     )
 

@@ -41,11 +41,11 @@ def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(s
     with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
         sentences = [plain_numbers(row.text) for row in rows_of(read_timeline(reader))]
-        chosen_frames = lines_of(path, Format.FRAMES, Query(ALL_KINDS - {RowKind.PERIODIC}))
+        all_frames = lines_of(path, Format.FRAMES, Query(ALL_KINDS))
     table = lines.pop(Format.MARKDOWN)  # it has only the sentences, and so no marks
     assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table] == sentences
     assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
-    for written in (*lines.values(), chosen_frames):
+    for written in (*lines.values(), all_frames):
         assert marks_in(written, words) == words
 
 

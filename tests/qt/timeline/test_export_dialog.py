@@ -20,7 +20,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.formats import Format, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, count_text
 from helios_desktop.core.model.messages import PeerChange, ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
@@ -183,15 +183,19 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
     assert meta["exported_at"] > meta["range"]["to"], "it is the present, not the time that the replay shows"
 
 
-async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("scope", "count"), [(0, 1), (1, 61)])
+async def test_raw_messages_are_those_of_the_chosen_rows(
+    qtbot: QtBot, replay: Replay, tmp_path: Path, scope: int, count: int
+) -> None:
     dialog = dialog_of(qtbot, replay, Query())
     user.click(dialog.formats.buttons[Format.FRAMES])
+    user.click(dialog.scopes[scope])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     written = QSignalSpy(dialog.written)
     user.click(dialog.write)
     await settled()
-    assert written.at(0)[0] == f"Exported 61 raw messages to {path}"
+    assert written.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
 
 
 async def test_missing_folder_is_reported_inline_and_can_be_retried(
