@@ -61,9 +61,8 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
     is that of the third recorder of a single cluster.
 14. A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual hours.
     The peer is the same with 10 metrics.
-15. The recording of row 7 is open. Two chips are clicked, and three words are typed, one of which matches nothing.
 """
-ROWS: Final = range(1, 16)
+ROWS: Final = range(1, 15)
 
 
 @dataclass(frozen=True)

@@ -23,6 +23,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt import loop
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
@@ -182,6 +183,10 @@ async def settle(window: MainWindow) -> None:
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()
+        await until(lambda: not window.panels.timeline.is_loading)
+    periodic = window.panels.timeline.header.chips.buttons[RowKind.PERIODIC]
+    await until(lambda: not window.panels.timeline.isVisible() or "…" not in periodic.text())  # it is counted last
+    QApplication.sendPostedEvents()
 
 
 async def until(condition: Callable[[], bool]) -> None:

@@ -28,7 +28,7 @@ from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.graphs.graph_list import toggle_in_view
 from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_range import RangeDialog
+from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 
@@ -137,8 +137,11 @@ class GraphActions:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
-        """Yield an entry per graph that only this source has, such as a custom metric or a kind of RPC."""
+        """Yield the time ranges, and the graphs that only this source has, such as custom metrics or kinds of RPC."""
         panel = self._panel
+        for length_s in LENGTHS_S if panel.view.source is not None else ():
+            title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
+            yield PaletteEntry(f"range.{length_s}", title, "Time range", partial(panel.range.follow, length_s))
         for key, title in panel.selection.titles.items():
             if key not in panel.selection.standard:
                 run, words = partial(toggle_in_view, panel, key), f"{key} metric"

@@ -51,3 +51,8 @@ async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Stor
     charts.redraw()
     run(window, "requestvote p50")
     assert "request_vote p50" in [graph.definition.title for graph in charts.graphs]
+
+
+async def test_time_range_is_chosen(stage: Stage) -> None:
+    run(stage.window, "Everything")
+    await until(lambda: stage.window.panels.header.range.text() == "Everything")
