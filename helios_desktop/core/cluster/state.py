@@ -159,6 +159,19 @@ class Freshness(Struct, frozen=True, gc=False):
     """There was a `status_timeout` event, and no `status_resumed` since."""
 
 
+class IntervalMean(Struct, frozen=True, gc=False):
+    """What successive latencies of one kind of RPC prove.
+
+    fits:    pairs of messages in a row that can be totals; negative after one that cannot
+    digits:  the most digits after the point that an average had
+    mean_ms: of the RPCs between the last two counts; None unless it is proved
+    """
+
+    fits: int = 0
+    digits: int = 0
+    mean_ms: float | None = None
+
+
 class ObserverState(Struct, frozen=True, gc=False):
     """What a gateway or an etcd member has reported, and how its reports reach the monitor."""
 
@@ -181,6 +194,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     """The commit index from which the next rate of commits is computed."""
     counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
     """The last sample of each counter among the custom metrics, by name."""
+    interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
+    """For each kind of RPC whose last latency has no percentiles."""
 
     connection: ConnectionState = ConnectionState()
     traffic: Traffic = Traffic()

@@ -293,7 +293,7 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
-def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
+def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return a graph per kind of RPC whose latency comes without percentiles, AppendEntries first."""
     return [
         GraphDefinition(
@@ -301,8 +301,11 @@ def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
             "Latency" if number == 0 and is_heartbeat(rpc) else f"Latency of {rpc}",
             LATENCIES,
             partial(_range_lines, rpc),
-            f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover.",
-            caption=f"{rpc}, as the gateway sends it",
+            f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
+            "While they prove to be totals, the mean between two messages (interval mean) replaces the average.",
+            caption=f"{rpc}, mean between two messages"
+            if SeriesKey("rpc_range", rpc, "interval mean") in keys
+            else f"{rpc}, as the gateway sends it",
             highest="average",
             topic=Topic.LATENCY,
         )
@@ -310,8 +313,9 @@ def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
-def _range_lines(rpc: str, _keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine(stat, SeriesKey("rpc_range", rpc, stat), is_member=False) for stat in RANGE_STATS]
+def _range_lines(rpc: str, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    wanted = [SeriesKey("rpc_range", rpc, "interval mean"), *(SeriesKey("rpc_range", rpc, s) for s in RANGE_STATS)]
+    return [GraphLine(key.stat, key, is_member=False) for key in wanted if key in keys]
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:

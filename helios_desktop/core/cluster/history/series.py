@@ -23,7 +23,7 @@ from helios_desktop.core.cluster.ingest.counter_samples import (
 )
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, off_spans
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
 from helios_desktop.core.model.messages import MAX_TEXT, Latency, PeerLatency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
 from helios_desktop.core.model.report import Role
@@ -53,7 +53,7 @@ _SAMPLE_BYTES: Final = 4 * _FLOAT_BYTES
 """A time and a value, each twice."""
 
 Array = npt.NDArray[np.float64]
-Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value"]
+Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean"]
 _MetricKind = Literal["gauge", "counter", "mean"]
 METRIC_KINDS: Final[tuple[_MetricKind, ...]] = get_args(_MetricKind)
 SeriesKind = Literal[
@@ -86,8 +86,8 @@ class SeriesKey(Struct, frozen=True, order=True):
     kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
               "lag" in entries, "term" is the highest one known, and "messages" the number per second. "gauge" and
               "counter" are custom metrics as reported; graphs show how fast a counter grows. "measured" is the graph
-              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles.
-              "mean" is `Metric.mean` of a histogram
+              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles;
+              "interval mean" replaces "avg" while that is proved to be a total. "mean" is `Metric.mean` of a histogram
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
@@ -103,7 +103,7 @@ class SeriesKey(Struct, frozen=True, order=True):
     @property
     def is_bound(self) -> bool:
         """Whether the series is the minimum or the maximum beside an average. Its graph is read by the average."""
-        return self.kind == "rpc_range" and self.stat != "avg"
+        return self.kind == "rpc_range" and self.stat in ("min", "max")
 
 
 class Sampled(Protocol):
@@ -417,8 +417,10 @@ class SeriesStore:
 
     def _add_ranges(self, state: ClusterState, observer: ObserverState) -> None:
         for name, stats in _ranges(observer).items():
-            values_ms = stats.avg_value_ms, stats.min_value_ms, stats.max_value_ms
-            for stat, value_ms in zip(RANGE_STATS, values_ms, strict=True):
+            mean_ms = observer.interval_means.get(name, IntervalMean()).mean_ms
+            values_ms: dict[Stat, float] = {"min": stats.min_value_ms, "max": stats.max_value_ms}
+            values_ms |= {"avg": stats.avg_value_ms} if mean_ms is None else {"interval mean": mean_ms}
+            for stat, value_ms in values_ms.items():
                 self._append(SeriesKey("rpc_range", name, stat), value_ms, state, observer, state.now_ns)
 
     def _add_lags(self, before: ClusterState, after: ClusterState) -> None:

@@ -1,4 +1,4 @@
-"""When the commit index and the counters among the custom metrics are sampled for their graphs.
+"""When the commit index, totals of latency and the counters among the custom metrics are sampled for their graphs.
 
 A rate needs the times of the messages: samples at fixed times would have one value twice if a message is a little late,
 and the graph would drop to zero. The last samples are part of the state, so a replay takes the same ones.
@@ -9,7 +9,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import CounterSample, ObserverState
+from helios_desktop.core.cluster.ingest.interval_means import next_mean
+from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.messages import Latency, Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Role, Sourced
@@ -75,9 +76,11 @@ def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric
 
 
 def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
-    """Return `after` with new samples, if it has reported a status or metrics since `before` and some are due."""
+    """Return `after` with new samples, if some are due for what it has reported since `before`."""
     if after.report.status is not before.report.status:
         after = _sample_commits(before, after, now_ns)
+    if after.report.latency is not before.report.latency:
+        after = _sample_latency(before, after, now_ns)
     return after if after.report.metrics is before.report.metrics else _sample(after, now_ns, is_reported=True)
 
 
@@ -99,6 +102,17 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     if is_steady and last is not None and index >= last.value and not is_rate_interval(after, now_ns - last.at_ns):
         return after
     return replace(after, commit_sample=CounterSample(now_ns, index))
+
+
+def _sample_latency(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
+    last = None if before.connection.is_catching_up else present_latency(before, now_ns)
+    old, new = ((latency and latency.value.aggregated) or {} for latency in (last, after.report.latency))
+    means = {
+        rpc: next_mean(before.interval_means.get(rpc, IntervalMean()), old.get(rpc), stats)
+        for rpc, stats in new.items()
+        if stats.p99_value_ms is None
+    }
+    return after if means == after.interval_means else replace(after, interval_means=means)
 
 
 def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> ObserverState:

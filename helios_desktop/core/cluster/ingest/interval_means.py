@@ -1,0 +1,38 @@
+"""The mean latency between two messages, if a server's count, average, minimum and maximum prove to be totals.
+
+The guide does not say which period they cover. In an average since the start, a spike is a slow climb, or invisible.
+"""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import IntervalMean
+from helios_desktop.core.model.messages import Stats
+
+_PROOFS: Final = 3
+"""Consecutive pairs of messages that must fit."""
+_REFUTED: Final = -720
+"""A sliding window often fits for a while, but not for an hour."""
+_MAX_DIGITS: Final = 12
+_MAX_ERROR: Final = 0.1
+
+
+def next_mean(known: IntervalMean, old: Stats | None, new: Stats) -> IntervalMean:
+    """Return what is known after `new`. `old` is the previous message of the same connection and process, if any."""
+    digits = next((n for n in range(_MAX_DIGITS) if round(new.avg_value_ms, n) == new.avg_value_ms), _MAX_DIGITS)
+    if old is None or not 0 < old.count <= new.count:  # a lower count can be a reset
+        return IntervalMean(min(known.fits, 0), digits)
+    digits, calls = max(digits, known.digits), new.count - old.count
+    if new.min_value_ms > old.min_value_ms or new.max_value_ms < old.max_value_ms:
+        return IntervalMean(_REFUTED, digits)
+    if not calls:
+        return known if new.avg_value_ms == old.avg_value_ms else IntervalMean(_REFUTED, digits)
+    mean_ms = (new.count * new.avg_value_ms - old.count * old.avg_value_ms) / calls
+    rounding_ms = 0.5 * 10.0**-digits * (new.count + old.count) / calls
+    if not new.min_value_ms - rounding_ms <= mean_ms <= new.max_value_ms + rounding_ms:
+        return IntervalMean(_REFUTED, digits)
+    found = IntervalMean(min(known.fits + 1, _PROOFS), digits)
+    if found.fits < _PROOFS or rounding_ms > _MAX_ERROR * max(mean_ms, new.avg_value_ms):
+        return found
+    return replace(found, mean_ms=min(max(mean_ms, new.min_value_ms), new.max_value_ms))
