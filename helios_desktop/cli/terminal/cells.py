@@ -25,7 +25,7 @@ BOX_MARGIN: Final = 4
 BRAILLE: Final = 0x2800
 """The empty pattern. Each of the eight dots adds one bit."""
 
-_ASCII: Final = str.maketrans("╭╮╰╯─│━┃→★●▲◆✕·›…—−µ×≈↑↓“”’", '++++-|=|>*o!+x.>~--ux~^v""\'') | {
+_ASCII: Final = str.maketrans("╱╭╮╰╯─│━┃→★●▲◆✕·›…—−µ×≈↑↓“”’", '/++++-|=|>*o!+x.>~--ux~^v""\'') | {
     BRAILLE + dots: ord(" _-=#"[math.ceil(dots.bit_count() / 2)]) for dots in range(256)
 }
 

@@ -1,7 +1,7 @@
 """The leaders and the graphs on one time axis. Graphs are braille patterns: two samples per cell, four dots per row."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -16,6 +16,7 @@ from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.history.roles import leadership_intervals
 from helios_desktop.core.cluster.history.series import Array, Series
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
     LAG,
     LATENCY,
@@ -24,6 +25,7 @@ from helios_desktop.core.graphs.definitions import (
     WAL_FSYNC,
     source_graphs,
 )
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import round_step_s
 from helios_desktop.core.model.formatting import (
     amount_text,
@@ -149,6 +151,8 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
     traces = [trace(graph.series[name], axis) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
+    periods = [Period(0, moment.now_ns, moment.state, moment.series, ())]
+    shades = _shades(periods, axis)
     notes = ["log scale"] if is_log else []
     if len(shown) < len(names):
         notes.append(f"{len(shown)} of {len(names)} shown")
@@ -157,7 +161,7 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
         label: Part, other_trace: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool
     ) -> list[Content]:
         now = other_trace.now if is_live else None
-        *above, last = _braille(shares, other_trace.values > of.high, colour, rows_each)
+        *above, last = _braille(shares, other_trace.values > of.high, colour, rows_each, shades)
         values = (
             right((of.text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
             for value, style in ((now, ""), (other_trace.peak, FAINT))
@@ -198,19 +202,37 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
     return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
 
 
-def _braille(shares: Array, is_high: npt.NDArray[np.bool_], colour: str, rows: int) -> list[Content]:
+def _shades(periods: Sequence[Period], axis: TimeAxis) -> dict[int, tuple[str, str]]:
+    """Return the character and the style of each cell that is in a band."""
+    found = bands(periods, round(axis.start_s * NS), periods[-1].until_ns)
+    parts = [(band[:2], ("╱", cells.BORDER)) for band in found]
+    parts += [(band.proved_ns, ("✕", CRITICAL)) for band in found if band.proved_ns]
+    return {
+        cell: shade
+        for (since_ns, until_ns), shade in parts
+        for cell in range(max(0, axis.cell(since_ns)), axis.cell(until_ns) + 1)
+    }
+
+
+def _braille(
+    shares: Array, is_high: npt.NDArray[np.bool_], colour: str, rows: int, shades: Mapping[int, tuple[str, str]]
+) -> list[Content]:
     """Return the rows of a graph from the top. Any value has at least one dot, so that only a gap is empty."""
     dots = np.nan_to_num(np.clip(np.rint(shares * 4 * rows), 1, 4 * rows)).astype(np.intp).reshape(-1, 2)
     styles = [WARNING if high else colour for high in is_high[::2] | is_high[1::2]]
     found = []
     for row in reversed(range(rows)):
         patterns = (_DOTS[0][first] | _DOTS[1][second] for first, second in np.clip(dots - 4 * row, 0, 4).tolist())
-        found.append(_runs([chr(cells.BRAILLE + pattern) if pattern else " " for pattern in patterns], styles))
+        drawn = (
+            (chr(cells.BRAILLE + pattern), style) if pattern else shades.get(cell, (" ", style))
+            for cell, (pattern, style) in enumerate(zip(patterns, styles, strict=True))
+        )
+        found.append(_runs(drawn))
     return found
 
 
-def _runs(characters: Sequence[str], styles: Sequence[str]) -> Content:
-    runs = groupby(zip(characters, styles, strict=True), key=lambda cell: cell[1])
+def _runs(drawn: Iterable[tuple[str, str]]) -> Content:
+    runs = groupby(drawn, key=lambda cell: cell[1])
     return line(*(("".join(character for character, _style in run), style) for style, run in runs))
 
 
@@ -246,7 +268,7 @@ def _leader_lane(moment: Moment, axis: TimeAxis) -> Content:
             if len(name) == cells.widest([name]) <= len(drawn) - 3:
                 drawn[2 : len(name) + 2] = [(character, QUIET) for character in name]
         lane[first : first + len(drawn)] = drawn
-    return _runs([character for character, _style in lane], [style for _character, style in lane])
+    return _runs(lane)
 
 
 def _leader_now(moment: Moment) -> Content:

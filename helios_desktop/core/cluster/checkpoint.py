@@ -28,7 +28,7 @@ from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.registry import SOURCES
 
-FOLD_VERSION: Final = 75
+FOLD_VERSION: Final = 76
 """Raise this version whenever the same observations lead to another state, or the fields of the state change.
 
 Runs of another version keep their events. `restore` must upgrade the checkpoints of each release.

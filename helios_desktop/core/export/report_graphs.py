@@ -19,6 +19,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey, SeriesStore
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
+from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period
@@ -83,7 +84,7 @@ def time_ticks(span: Range, clock: Clock) -> list[Tick]:
 
 @dataclass(slots=True)
 class Bar:
-    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost", "affected", "stop" or "unrecorded"."""
+    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost", "affected", "stop" or "hatch"."""
 
     kind: str
     x: float
@@ -91,7 +92,6 @@ class Bar:
     text: str
     title: str
     since_ns: int
-    length: str
 
 
 def lane(
@@ -117,20 +117,17 @@ def lane(
     return bars
 
 
-def add_bar(
-    bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str, *, length: str = ""
-) -> None:
-    """Add a part of a lane, or extend the last one if it looks the same. `length` is for one with uncertain ends."""
+def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str) -> None:
+    """Add a part of a lane, or extend the last one if it looks the same."""
     x, end = percent(times[0], span), percent(times[1], span)
     since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
-        x, since_ns, length = last.x, bars.pop().since_ns, ""
+        x, since_ns = last.x, bars.pop().since_ns
     is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
     text = name if is_named else ""
-    length = length or duration_text(times[1] - since_ns)
-    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length}"
+    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {duration_text(times[1] - since_ns)}"
     width = round(max(end - x, _MIN_WIDTH), 2)
-    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns, length))
+    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------
@@ -335,12 +332,12 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
                 during_ns = fault.since_ns, fault.until_ns or story.span_ns[1]
                 add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
-    if not summary.end.reports_replication:  # without graphs, nothing else would show the outages
-        stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
-        for bar in stops:
-            bar.kind, bar.text = "lost", bar.length
-        if stops:
-            lanes.append(("No writes", stops))
+    periods = [Period(part.since_ns, part.until_ns, part.end, {}, ()) for part in summary.sessions]
+    missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
+    found = [*missing, *bands(periods, *span)]
+    outages = [band for band in found if band.outage]
+    if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
+        lanes.append(("No writes", _shades(outages, span, clock)))
     graphs = [
         graph(shown, lines[:_MAX_LINES], span, colours, during, story.incident.nodes if story else ())
         for shown, lines in curves.graphs(summary.end)
@@ -350,20 +347,23 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         lanes,
         max(0, len(nodes) - MAX_LANES),
         graphs,
-        _shades(summary, span, clock),
+        _shades(found, span, clock),
         time_ticks(span, clock),
         list(zip(marks, spread(marks, _MARK_GAP), strict=True)),
     )
 
 
-def _shades(summary: RangeSummary, span: Range, clock: Clock) -> list[Bar]:
-    """Return the outages, and the times that were not recorded, as backgrounds of the graphs."""
-    bars: list[Bar] = []
-    for gap in summary.missing:
-        if gap.since_ns < span[1] and gap.until_ns > span[0]:
-            add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
-    for outage in (outage for session in summary.sessions for outage in session.end.outages):
-        times = outage.began_ns[0], outage.ended_ns or outage.lasted_ns
-        if times[0] < span[1] and times[1] >= span[0]:
-            add_bar(bars, "stop", times, span, clock, "outage", length=outage.text)
-    return bars
+def _shades(found: Sequence[Band], span: Range, clock: Clock) -> list[Bar]:
+    """Return the hatches, and over them what is proved. Of those in the same place, only the longest is kept."""
+    bars: dict[tuple[str, int, int], Bar] = {}
+    for band in sorted(found, key=lambda band: band.until_ns - band.since_ns):
+        outage = band.outage
+        title = f"{clock.time(outage.began_ns[1])}: {outage.phrase}" if outage else "no data"
+        for kind, times in (("hatch", band[:2]), ("stop", band.proved_ns)):
+            if times and times[0] < span[1] and times[1] >= span[0]:
+                x = min(percent(times[0], span), 100 - _MIN_WIDTH)
+                width = max(percent(times[1], span) - x, _MIN_WIDTH)
+                text = outage.text if outage and kind == "stop" else ""
+                place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
+                bars[place] = Bar(kind, round(x, 2), round(width, 2), text, title, times[0])
+    return [bars[place] for place in sorted(bars)]

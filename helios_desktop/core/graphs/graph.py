@@ -187,17 +187,14 @@ class GraphRow:
             for at_s, value in zip(line.visible.times_s.tolist(), line.visible.values.tolist(), strict=True):
                 yield at_s, line.line.name, value
 
-    def gaps(self, outages: Sequence[Span]) -> Iterator[Span]:
-        """Yield the times without data in seconds, except those that an outage or a subscription explains."""
+    def gaps(self, bands: Sequence[Span]) -> Iterator[Span]:
+        """Yield the times without data in seconds, except those that a band or a subscription explains."""
         scale, end_s = self.data.scale, self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
             return
         lines = [line.points for line in self.all_lines]  # an isolated line also pauses while its member leads
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
-        blind_ns = self.data.blind_ns
-        if blind_ns is not None and (not gaps or gaps[-1][1] < end_s):
-            gaps.append((max(blind_ns / NS, *(float(points.x[-1]) for points in lines)), end_s))
-        explained = list(outages)
+        explained = list(bands)
         explained += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in self.off]
         for first_s, last_s in gaps:
             if not any(

@@ -67,7 +67,7 @@ def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
     if fault.cause == "membership_change" and fault.severity < Severity.WARNING:
         return RowKind.MEMBERSHIP if "promoted" in fault.detail else RowKind.STEPS  # no `peer_change` says "promoted"
     is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration
-    if is_repeat and any(_is_certain(outage) and _is_during(fault, outage) for outage in incident.outages):
+    if is_repeat and any(outage.is_certain and _is_during(fault, outage) for outage in incident.outages):
         return RowKind.STEPS
     return RowKind.FAULTS if fault.severity >= Severity.WARNING else RowKind.OTHER
 
@@ -85,17 +85,13 @@ def _is_effect(fault: Fault) -> bool:
     return fault.cause in RULES and RULES[fault.cause].scope is Scope.EFFECT
 
 
-def _is_certain(outage: Outage) -> bool:
-    return outage.is_proved and (outage.shortest_ns > 0 or outage.ended_ns is None)
-
-
 def _is_during(fault: Fault, outage: Outage) -> bool:
     has_ended = fault.until_ns is not None and fault.until_ns < outage.began_ns[0] - JOIN_NS
     return not has_ended and (outage.ended_ns is None or fault.since_ns <= outage.ended_ns)
 
 
 def _outage_row(key: str, outage: Outage, known: IncidentRow, faults: Sequence[Fault]) -> Row:
-    is_lasting, is_certain = known.is_open and outage.ended_ns is None, _is_certain(outage)
+    is_lasting, is_certain = known.is_open and outage.ended_ns is None, outage.is_certain
     if known.incident.is_logged and outage.is_leaderless:
         what = outage.leaderless_phrase.removesuffix(outage.for_text)
     elif outage.is_proved and outage.ended_ns is None:
@@ -130,6 +126,6 @@ def _why(outage: Outage, incident: Incident, causes: Sequence[Fault], *, is_last
     why = names_text([phrase(part, is_present=is_lasting) for part in parts_by_cause(causes)])
     votes, nodes = incident.votes, nodes_of(causes)
     lost = {span.node for span in incident.spans if span.is_lost}.intersection(nodes)
-    if _is_certain(outage) and votes is not None and max(votes.left, votes.voters - len(lost)) < votes.quorum:
+    if outage.is_certain and votes is not None and max(votes.left, votes.voters - len(lost)) < votes.quorum:
         why += f", so there {'is' if is_lasting else 'was'} no quorum"
     return one_line(as_sentence(why, *nodes))

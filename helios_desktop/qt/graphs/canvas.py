@@ -20,13 +20,14 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     standard_graphs,
 )
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
-from helios_desktop.core.graphs.periods import IncidentMark, Period, outage_bands
+from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import time_text, zone_label
@@ -403,9 +404,9 @@ class GraphCanvas(QWidget):
             markers = [Marker(at_ns, view.theme.mark) for at_ns in visible]
         states = (view.state, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
-        outages = [band for period in periods for band in outage_bands(period.state, period.since_ns, period.until_ns)]
+        shaded = bands(periods, scale.since_ns, scale.until_ns)
         return Look(
-            view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, outages, markers
+            view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, shaded, markers
         )
 
     def _lay_out(self) -> None:

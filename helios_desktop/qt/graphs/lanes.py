@@ -3,7 +3,6 @@
 import math
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from itertools import pairwise
 from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
@@ -26,7 +25,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
@@ -84,7 +82,6 @@ class Lanes:
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
         self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
-        self._gaps: Sequence[Span] = ()
         self._off: Sequence[Span] = ()
         self._incidents: Sequence[Incident] = ()
         self._focus: Incident | None = None
@@ -98,15 +95,6 @@ class Lanes:
         self._scale, self._focus = scale, focus
         self._state = periods[-1].state if periods else ClusterState()
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
-        # The times in which this program did not run, and those in which no server reported.
-        gaps = [(period.until_ns, after.since_ns) for period, after in pairwise(periods)]
-        gaps = [(since_ns, until_ns) for since_ns, until_ns in gaps if until_ns - since_ns > STATUS_PERIOD_NS]
-        gaps += [
-            (max(blind.since_ns, period.since_ns), min(blind.until_ns or period.until_ns, period.until_ns))
-            for period in periods
-            for blind in period.state.blind_spans
-        ]
-        self._gaps = [(scale.clip(since_ns), scale.clip(until_ns)) for since_ns, until_ns in gaps]
         off = visible_off_spans(periods, Topic.STATUS, scale)
         self._off = [(scale.clip(gap.since_ns), scale.clip(gap.until_ns or end_ns)) for gap in off]
         self._incidents = [mark.incident for period in periods for mark in period.incidents]
@@ -132,8 +120,9 @@ class Lanes:
             elif lane is None and not lead.is_known and right - left > 1:
                 _draw_unknown(painter, theme, left, right)
         captions += self._paint_trouble(painter, theme, lane)
-        for left, right in self._gaps:
-            if right - left > 1:
+        for band in look.bands:
+            left, right = self._scale.clip(band.since_ns), self._scale.clip(band.until_ns)
+            if band.outage is None and right - left > 1:
                 _draw_unknown(painter, theme, left, right, erases=True)
         for left, right in self._off:
             area = QRectF(left, BELOW_LINE_PX - measures.lane, right - left, measures.lane)

@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QPainter, QPen
 
+from helios_desktop.core.graphs.bands import Band, label_order, label_sides
 from helios_desktop.core.graphs.graph import GraphRow, ShownLine
-from helios_desktop.core.graphs.periods import OutageBand
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle, split_unit
@@ -15,6 +15,7 @@ from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.graphs.painting import (
+    draw_hatch,
     draw_text,
 )
 from helios_desktop.qt.style.measures import Measures
@@ -22,6 +23,7 @@ from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 NAME_GAP_PX: Final = 10
+MAX_BAND_LABELS: Final = 10
 _GAP_PX: Final = 10
 _MIN_BAND_PX: Final = 3.0
 _MIN_TICK_PX: Final = 22
@@ -43,13 +45,12 @@ class Look(NamedTuple):
     times: TimeStyle
     names: ShortNames
     colours: Mapping[str, MemberColour]
-    outages: Sequence[OutageBand]
+    bands: Sequence[Band]
     markers: Sequence[Marker]
 
-    def longest_outages(self, scale: TimeScale) -> list[OutageBand]:
-        """Return the visible outages in the order in which they get a label."""
-        visible = (band for band in self.outages if band.until_ns > scale.since_ns and band.since_ns < scale.until_ns)
-        return sorted(visible, key=lambda band: band.since_ns - band.until_ns)
+    def label_colour(self, band: Band) -> QColor:
+        """Return the colour of a band's label."""
+        return self.theme.critical_text if band.proved_ns else self.theme.text_secondary
 
 
 class Legend:
@@ -170,12 +171,20 @@ def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> l
 def paint_outages(painter: QPainter, look: Look, scale: TimeScale, area: QRectF) -> None:
     """Shade the outages in an area that has no graph, each with its words at the bottom if there is room."""
     px, taken = look.measures.axis, list[Span]()
-    for outage in look.longest_outages(scale):
-        left, right = (area.left() + scale.clip(at_ns) for at_ns in (outage.since_ns, outage.until_ns))
-        painter.fillRect(QRectF(left, area.top(), max(_MIN_BAND_PX, right - left), area.height()), look.theme.no_leader)
-        width = measure_text(outage.text, px)
-        for x in (left - width - 6, right + 6):
+
+    def part(since_ns: int, until_ns: int) -> QRectF:
+        left = scale.clip(since_ns)
+        return QRectF(area.left() + left, area.top(), max(_MIN_BAND_PX, scale.clip(until_ns) - left), area.height())
+
+    for band in reversed(label_order(look.bands)):
+        draw_hatch(painter, part(band.since_ns, band.until_ns), look.theme.mark)
+        if band.proved_ns:
+            painter.fillRect(part(*band.proved_ns), look.theme.no_leader_certain)
+    for band in label_order(look.bands)[:MAX_BAND_LABELS]:
+        width = measure_text(band.text, px)
+        for edge, way in label_sides(band, look.bands, scale, width):
+            x = area.left() + edge + 6 * way - width * (way < 0)
             if area.left() <= x <= area.right() - width and all(x > end or x + width < start for start, end in taken):
-                draw_text(painter, x, area.bottom() - px / 2 - 1, outage.text, look.theme.critical_text, px)
-                taken.append((min(x, left) - 6, max(x + width, right) + 6))
+                draw_text(painter, x, area.bottom() - px / 2 - 1, band.text, look.label_colour(band), px)
+                taken.append((x - 6, x + width + 6))
                 break

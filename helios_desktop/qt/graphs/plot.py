@@ -10,17 +10,17 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.graphs.bands import label_order, label_sides
 from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.qt.graphs.date_axis import TimeView
-from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend
+from helios_desktop.qt.graphs.legend import MAX_BAND_LABELS, NAME_GAP_PX, Legend
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
 
 _GAP_PX: Final = 8
-_MAX_OUTAGE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
 
@@ -46,7 +46,7 @@ class Plot(TimeView):
         self.labels: list[tuple[str, QRectF]] = []
 
     def draw(self, legend: Legend, *, is_effect: bool = True) -> None:
-        """Show the graph of this legend, in its area of the parent. If `is_effect`, outages are red and labelled."""
+        """Show the graph of this legend, in its area of the parent. If `is_effect`, outages are labelled."""
         self._is_effect = is_effect
         self._legend, graph, look, area = legend, legend.graph, legend.look, legend.area
         axis, scale = graph.axis, graph.data.scale
@@ -100,7 +100,7 @@ class Plot(TimeView):
 
     def _region(self, since_s: float, until_s: float, brush: QBrush | QColor) -> None:
         first_s, last_s = self.box.viewRange()[0]
-        if until_s > max(since_s, first_s) and since_s < last_s:
+        if until_s >= max(since_s, first_s) and since_s < last_s:
             region = self._item("region", 0, lambda: pg.LinearRegionItem(movable=False, pen=pg.mkPen(None)))
             region.setBrush(brush)
             until_s = max(min(until_s, last_s), since_s + _MIN_BAND_PX * self._pixel[0])
@@ -108,13 +108,11 @@ class Plot(TimeView):
 
     def _draw_regions(self) -> None:
         graph, look = self._legend.graph, self._legend.look
-        theme, is_effect = look.theme, self._is_effect
-        for since_s, until_s in graph.gaps([(band.since_ns / NS, band.until_ns / NS) for band in look.outages]):
+        theme, spans = look.theme, [(band.since_ns / NS, band.until_ns / NS) for band in look.bands]
+        for since_s, until_s in (*graph.gaps(spans), *spans):
             self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-        for outage in look.outages:
-            self._region(outage.since_ns / NS, outage.until_ns / NS, theme.no_leader if is_effect else theme.surface)
-            if is_effect:
-                self._region(outage.first_ns / NS, outage.last_ns / NS, theme.no_leader_certain)
+        for since_ns, until_ns in filter(None, (band.proved_ns for band in look.bands)):
+            self._region(since_ns / NS, until_ns / NS, theme.no_leader_certain)
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
 
@@ -187,15 +185,9 @@ class Plot(TimeView):
                 since = time_text(span.since_ns, clock_style(look.times))
                 text, x = f"You turned off {TOPIC_NAMES[definition.topic]} at {since}.", scale.clip(span.since_ns)
                 self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
-        outages = look.longest_outages(scale) if self._is_effect else []
-        bands = [(scale.clip(outage.since_ns), scale.clip(outage.until_ns)) for outage in outages]
-        for outage, (left, right) in zip(outages[:_MAX_OUTAGE_LABELS], bands, strict=False):
-            reach = measure_text(outage.text, look.measures.axis) + _GAP_PX
-            sides = [(left, -1), (right, 1), (left - 16, -1), (right + 16, 1), (right, -1)]
-            # A label across another band could be taken for that one's, which only the longest outage is worth.
-            others = [x for band in bands if band != (left, right) for x in band]
-            clear = [(x, way) for x, way in sides if not any(0 < (other - x) * way < reach for other in others)]
-            self._label(outage.text, theme.critical_text, clear + sides if outage is outages[0] else clear, rows)
+        for band in label_order(look.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
+            sides = label_sides(band, look.bands, scale, measure_text(band.text, look.measures.axis))
+            self._label(band.text, look.label_colour(band), sides, rows)
         if not graph.lines:
             return
         edges = [(0, 1), (area.width(), -1)]

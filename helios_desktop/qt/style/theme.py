@@ -67,7 +67,7 @@ class Theme:
                     text_tertiary: figures of axes, durations, the second line of a graph
     accent:         the leader and the focus; accent_fill with on_accent: the top bar in a replay
     warning, critical: symbols and lines; their other colours are for filled areas (see `band`)
-    no_leader:      time that may have been without a leader; no_leader_certain: that certainly was
+    no_leader:      behind the cause of an outage; no_leader_certain: time that certainly was without writes
     dialog:         dialogs, menus and the palette; dialog_button: a button or a selected row on them
     field:          inputs, with a border in field_line
     """

@@ -85,7 +85,8 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     assert [one.text for one in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
     assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
     _term, commits = chart.all("div", class_="graph")
-    assert len(commits.all("div", class_="stop")) == 1
+    assert not commits.all("div", class_="stop"), "the pause is only possible"
+    assert commits.all("div", class_="hatch")[-1].attributes["title"].endswith("may have paused for up to 5.7\xa0s")
 
 
 @pytest.mark.slow

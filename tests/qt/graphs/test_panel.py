@@ -91,7 +91,7 @@ async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view:
     story = await no_quorum(tmp_path)
     show(view, story.monitor)
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
-    assert panel.drawn[0].look.outages[-1].text == "no leader", "only the panels count a duration that grows"
+    assert panel.drawn[0].look.bands[-1].text == "no leader", "only the panels count a duration that grows"
 
 
 def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:

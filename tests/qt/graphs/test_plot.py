@@ -13,12 +13,14 @@ from PySide6.QtCore import QRectF
 
 from helios_desktop.core.cluster.history.series import RANGE_STATS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, range_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import OutageBand, Period
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Array, Samples
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Legend, Look, spread
@@ -37,6 +39,7 @@ def plot_of(
     breaks: Sequence[int] = (),
     outages: Sequence[tuple[int, int]] = (),
     caption: str = "",
+    is_proved: bool = True,
 ) -> Plot:
     """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`."""
     times_s = START_S + np.linspace(0, span_s, len(values))
@@ -44,10 +47,11 @@ def plot_of(
     graph = GraphRow(replace(next(known for known in standard_graphs() if known.key == COMMIT_RATE), caption=caption))
     scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState()
     graph.update(VisibleData([Period(*scale[:2], state, series, ())], scale, scale.until_ns, state))
-    bands = [
-        OutageBand(scale.at(x), scale.at(x), scale.at(x + px), scale.at(x + px), f"no leader for {px} s")
-        for x, px in outages
-    ]
+    bands = []
+    for x, px in outages:
+        since_ns, until_ns = scale.at(x), scale.at(x + px)
+        outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
+        bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
     look = Look(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
     plot = Plot(None)
     plot.setBackgroundBrush(DARK.background)
@@ -117,10 +121,26 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
 @pytest.mark.parametrize("rate", [0.0, 5.0, 12.0, 20.0, 50.0])
 def test_longest_outage_is_labelled_first_and_no_line_passes_through_a_label(rate: float) -> None:
     plot = plot_of(np.array([80.0, *[rate] * 999]), outages=[(500, 2), (540, 9)])
-    assert [text for text, _place in plot.labels] == ["no leader for 9 s", "no leader for 2 s"]
+    assert [text for text, _place in plot.labels] == ["no leader for 9.0\xa0s", "no leader for 2.0\xa0s"]
     (_, longest), (_, shortest) = plot.labels
     assert shortest.right() < 500 < 549 < longest.left()
     assert not any(place.top() < y < place.bottom() for place in (longest, shortest) for y in line_at(plot, 900))
+
+
+@pytest.mark.parametrize("is_proved", [False, True])
+def test_only_what_is_proved_is_red(is_proved: bool) -> None:
+    picture = plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved).grab().toImage()
+    colours = [picture.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
+    assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_proved
+    assert any(picture.pixelColor(x, 60) != DARK.background for x in range(605, 635))
+
+
+def test_no_label_stands_at_another_band() -> None:
+    plot = plot_of(np.ones(1_000), outages=[(440, 2), (500, 9), (560, 3)])
+    assert [(text.split()[3], place.left() > 563, place.right() < 440) for text, place in plot.labels] == [
+        ("3.0", True, False),
+        ("2.0", False, True),
+    ]
 
 
 @given(st.lists(st.floats(-20, 120), max_size=7))

@@ -1,0 +1,78 @@
+"""The times without writes or without data, which window, report and terminal shade in every graph."""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.ingest.subscriptions import off_spans
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.topics import Topic
+
+_CLEAR_PX: Final = 24
+"""The least distance of a label from another band. Its own one is much nearer."""
+
+
+class Band(NamedTuple):
+    """A hatched time: writes may have been stopped, or without an `outage`, no server was heard.
+
+    proved_ns: the part in which writes certainly were stopped. Only that is red
+    """
+
+    since_ns: int
+    until_ns: int
+    outage: Outage | None = None
+    proved_ns: tuple[int, int] | None = None
+
+    @property
+    def text(self) -> str:
+        """Its label, with the duration that the timeline has for the outage."""
+        if (outage := self.outage) is None:
+            return ""
+        if outage.ended_ns is not None and not outage.shortest_ns:
+            return f"writes may have paused{outage.for_text}"
+        what = outage.label + ("" if outage.is_proved else " seen")
+        # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.
+        return what if outage.ended_ns is None else what + outage.for_text
+
+
+def bands(periods: Sequence[Period], since_ns: int, until_ns: int) -> list[Band]:
+    """Return the bands that reach into a time range. None is longer than its period."""
+    between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
+    found = [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
+    found += (band for period in periods for band in _bands_of(period))
+    return [band for band in found if band.until_ns >= max(since_ns, band.since_ns) and band.since_ns < until_ns]
+
+
+def _bands_of(period: Period) -> Iterator[Band]:
+    state, first_ns, last_ns = period.state, period.since_ns, period.until_ns
+    off = off_spans(state, Topic.STATUS)
+    for blind in state.blind_spans:
+        end_ns = min(blind.until_ns or last_ns, last_ns)
+        # While only the status is turned off, the other graphs have data.
+        if not any(gap.since_ns < end_ns and blind.since_ns < (gap.until_ns or last_ns) for gap in off):
+            yield Band(max(blind.since_ns, first_ns), end_ns)
+    for outage in state.outages:
+        end_ns = min(outage.ended_ns or last_ns, last_ns)
+        is_going_on = outage.ended_ns is None and state.health.writes is Writes.STOPPED
+        proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
+        is_red = outage.is_certain and proved_ns[0] <= proved_ns[1]
+        yield Band(max(outage.began_ns[0], outage.worked_ns, first_ns), end_ns, outage, proved_ns if is_red else None)
+
+
+def label_order(found: Sequence[Band]) -> list[Band]:
+    """Return the bands that have a label: the proved ones first, and of those the longest."""
+    return sorted((band for band in found if band.outage), key=lambda one: (not one.proved_ns, one[0] - one[1]))
+
+
+def label_sides(band: Band, found: Sequence[Band], scale: TimeScale, width_px: float) -> list[tuple[float, int]]:
+    """Return where a label cannot be taken for that of another band: an x, and -1 or 1 for left or right of it."""
+    left, right, reach = scale.clip(band.since_ns), scale.clip(band.until_ns), width_px + _CLEAR_PX
+    # A red label is not mistaken for that of a hatch.
+    rivals = (other for other in found if other is not band and (other.proved_ns or not band.proved_ns))
+    edges = [scale.clip(at_ns) for other in rivals for at_ns in (other.since_ns, other.until_ns)]
+    beside = [(x, way) for x, way in ((left, -1), (right, 1)) if not any(0 < (at - x) * way < reach for at in edges)]
+    return [(right, -1), *beside] if right - left > reach else beside

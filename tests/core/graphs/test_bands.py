@@ -1,0 +1,48 @@
+"""Red is for what is proved. What is possible, and time without a connection, is hatched."""
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.bands import Band, bands
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.guide import GATEWAY, Guide
+
+
+def bands_of(state: ClusterState) -> list[Band]:
+    return bands([Period(0, state.now_ns, state, {}, ())], 0, state.now_ns)
+
+
+def test_handover_is_hatched_only_between_the_two_statuses_around_it() -> None:
+    guide = Guide()
+    guide.run(30)
+    seen_ns = guide.now_ns
+    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
+    guide.run(30)
+    (band,), (outage,) = bands_of(guide.state), guide.state.outages
+    assert (band.since_ns, band.until_ns, band.proved_ns) == (seen_ns - 5 * NS, seen_ns, None)
+    assert band.text == outage.phrase
+
+
+def test_only_the_certain_part_of_an_outage_of_the_whole_cluster_is_proved() -> None:
+    outages = Outage((8, 11), 14, 17), Outage((20, 21), 25, 26, is_proved=False), Outage((30, 31), 33)
+    assert [(*band[:2], band.proved_ns) for band in bands_of(ClusterState(now_ns=40, outages=outages))] == [
+        (8, 17, (11, 14)),
+        (20, 26, None),
+        (30, 40, (31, 33)),
+    ]
+
+
+def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
+    guide = Guide()
+    last_ns = guide.now_ns - 5 * NS
+    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    guide.wait(20)
+    guide.live(GATEWAY)
+    guide.run(10)
+    assert bands_of(guide.state) == [Band(last_ns, last_ns + 25 * NS)]
+
+
+def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
+    state = ClusterState(now_ns=40, outages=(Outage((8, 11), 14, 17),))
+    assert len(bands([Period(0, 20, state, {}, ()), Period(20, 40, state, {}, ())], 0, 40)) == 1
