@@ -13,7 +13,6 @@ from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.history.roles import leadership_intervals
 from helios_desktop.core.cluster.history.series import Array, Series
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.graphs.bands import bands
@@ -25,6 +24,7 @@ from helios_desktop.core.graphs.definitions import (
     WAL_FSYNC,
     source_graphs,
 )
+from helios_desktop.core.graphs.lanes import leader_lane
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import round_step_s
 from helios_desktop.core.model.formatting import (
@@ -151,7 +151,7 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
     traces = [trace(graph.series[name], axis) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
-    periods = [Period(0, moment.now_ns, moment.state, moment.series, ())]
+    periods = [Period(0, moment.state.now_ns, moment.state, moment.series, ())]
     shades = _shades(periods, axis)
     notes = ["log scale"] if is_log else []
     if len(shown) < len(names):
@@ -175,7 +175,7 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
         headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" if shown or rates else ""))
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
-        line(left(("Leader", QUIET), label_width), _leader_lane(moment, axis), _leader_now(moment)),
+        line(left(("Leader", QUIET), label_width), _leader_lane(moment, periods, axis), _leader_now(moment)),
         line((graph.title, QUIET), (f"  {', '.join(notes)}", FAINT)),
     ]
     lost = {member.id for member in moment.members if member.is_lost}
@@ -247,15 +247,11 @@ def _tick_labels(axis: TimeAxis) -> str:
     return text.ljust(width)
 
 
-def _leader_lane(moment: Moment, axis: TimeAxis) -> Content:
+def _leader_lane(moment: Moment, periods: Sequence[Period], axis: TimeAxis) -> Content:
     """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
     width = axis.columns // 2
     lane = [(" ", "")] * width
-    intervals = [
-        interval
-        for interval in leadership_intervals(moment.state)
-        if interval.is_known and axis.cell(interval.until_ns) >= 0
-    ]
+    intervals = [lead for lead in leader_lane(periods, round(axis.start_s * NS)) if lead.is_known]
     elections_ns = {leadership.since_ns for leadership in moment.state.leaderships if leadership.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda interval: interval.leader is None):

@@ -13,23 +13,22 @@ from typing import Final, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
+from msgspec import structs
 
-from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.history.series import SeriesKey, SeriesStore
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
+from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
+from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Samples, median
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, round_step_s
 from helios_desktop.core.model.formatting import Clock, duration_text
-from helios_desktop.core.model.health import LOST
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
-from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 COLUMNS: Final = 600
@@ -94,26 +93,21 @@ class Bar:
     since_ns: int
 
 
-def lane(
-    node: str, sessions: Iterable[RecordedPart], incidents: Iterable[ReportedIncident], span: Range, clock: Clock
-) -> list[Bar]:
-    """Return the roles of a node, and the times in which it took no part in the cluster, with their cause."""
+def _periods(summary: RangeSummary) -> Iterator[Period]:
+    for part in summary.sessions:
+        during = (row for row in summary.incidents if row.is_disturbance and row.end_ns > part.since_ns)
+        marks = tuple(IncidentMark(row.incident, 0) for row in during)
+        yield Period(part.since_ns, part.until_ns, structs.replace(part.end, role_spans=part.roles), {}, marks)
+
+
+def _lane(parts: Iterable[Part], span: Range, clock: Clock) -> list[Bar]:
     bars: list[Bar] = []
-    own = [row for row in incidents if node in row.incident.nodes and row.is_disturbance]
-    for session in sessions:
-        for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
-            since_ns, until_ns = max(role.since_ns, session.since_ns), role.until_ns
-            kind, name = role.role.value, session.end.role_text(role.role)
-            if role.reachability in LOST:
-                during = (reported.incident for reported in own if reported.end_ns > since_ns)
-                causes = [
-                    fault.cause_text for incident in during for fault in incident.faults_of(node, since_ns, until_ns)
-                ]
-                kind, name = "lost", next(reversed(causes), role.reachability.value)
-            elif kind == "leader" and role.term is not None:
-                name = f"leader, term {role.term}"
-            if min(until_ns, span[1]) > max(since_ns, span[0]):
-                add_bar(bars, kind, (max(since_ns, span[0]), min(until_ns, span[1])), span, clock, name)
+    for part in parts:
+        if part.since_ns < span[1]:
+            times = max(part.since_ns, span[0]), min(part.until_ns, span[1])
+            add_bar(
+                bars, part.kind, times, span, clock, with_term(part.word, part.term if part.kind == "leader" else None)
+            )
     return bars
 
 
@@ -324,15 +318,16 @@ class Chart(NamedTuple):
 def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentStory | None) -> Chart:
     """Draw the range of `curves`, with the marks of an incident if it is about one."""
     span = curves.span
-    nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
-    lanes = [(node, lane(node, summary.sessions, summary.incidents, span, clock)) for node in nodes[:MAX_LANES]]
+    periods = list(_periods(summary))
+    members = member_lanes(periods, leader_lane(periods, span[0]), span[0])
+    nodes = list(members)
+    lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
     for node, bars in lanes:
         if story is not None and all(bar.kind != "lost" for bar in bars):
             for fault in story.incident.faults_of(node, *span):
                 during_ns = fault.since_ns, fault.until_ns or story.span_ns[1]
                 add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
-    periods = [Period(part.since_ns, part.until_ns, part.end, {}, ()) for part in summary.sessions]
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     found = [*missing, *bands(periods, *span)]
     outages = [band for band in found if band.outage]

@@ -5,28 +5,23 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeVar
 
-from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QColor, QFont, QPainter
 
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.roles import (
     LeadershipInterval,
-    RoleInterval,
-    leadership_intervals,
-    role_intervals,
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.graph import visible_off_spans
+from helios_desktop.core.graphs.lanes import LOST_KIND, Part, leader_lane, member_lanes, with_term
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
-from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text, duration_text
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.legend import Look
@@ -42,23 +37,22 @@ from helios_desktop.qt.widgets.painting import fit_name, measure_text
 from helios_desktop.qt.wording.event_text import fault_symbol
 from helios_desktop.qt.wording.leaders import leadership_text
 
-_BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
+_BY_SEVERITY: Final = ("candidate", LOST_KIND, "leader", "unknown", "learner", "follower")
 """If several roles share one pixel, the first one in this order is drawn."""
 _MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 6.0
 BELOW_LINE_PX: Final = 6
 """From the line of a lane to its bottom. The words are above the line."""
 
-Interval = TypeVar("Interval", RoleInterval, LeadershipInterval)
+Interval = TypeVar("Interval", Part, LeadershipInterval)
 
 
 class Lane(NamedTuple):
     """A node's present state, and its roles, oldest first."""
 
     node: str
-    role: Role
-    is_lost: bool
-    roles: Sequence[RoleInterval]
+    now: MemberHealth
+    parts: Sequence[Part]
 
 
 class Caption(NamedTuple):
@@ -83,25 +77,23 @@ class Lanes:
         self._scale = TimeScale(0, 1, 1)
         self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
         self._off: Sequence[Span] = ()
-        self._incidents: Sequence[Incident] = ()
         self._focus: Incident | None = None
         self._end_ns = 0
-        self._state = ClusterState()
 
     def update(
         self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
     ) -> None:
         """Compute the lanes for this time range. The members of `focus` have its cause."""
         self._scale, self._focus = scale, focus
-        self._state = periods[-1].state if periods else ClusterState()
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
         off = visible_off_spans(periods, Topic.STATUS, scale)
         self._off = [(scale.clip(gap.since_ns), scale.clip(gap.until_ns or end_ns)) for gap in off]
-        self._incidents = [mark.incident for period in periods for mark in period.incidents]
-        self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
+        self.leads = leader_lane(periods, scale.since_ns)
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
-        names = {name for period in periods for name in _nodes_of(period, scale)}
-        self.lanes = [_lane(name, periods, health) for name in sorted_names(names)]
+        self.lanes = [
+            Lane(node, health.members.get(node) or MemberHealth(node), parts)
+            for node, parts in member_lanes(periods, self.leads, scale.since_ns).items()
+        ]
 
     def paint(self, painter: QPainter, look: Look, lane: Lane | None, *, is_past: bool) -> None:
         """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
@@ -115,7 +107,7 @@ class Lanes:
                     painter, left, 0, right - left, theme.text_tertiary if is_past else theme.accent, 3
                 )
                 word = look.names.of(lead.leader) if lane is None else "leader"
-                texts = (_with_term(word, lead.term), word)
+                texts = (with_term(word, lead.term), word)
                 captions.append(Caption(left, right, texts, theme.text_secondary, theme.background))
             elif lane is None and not lead.is_known and right - left > 1:
                 _draw_unknown(painter, theme, left, right)
@@ -147,42 +139,28 @@ class Lanes:
             yield Caption(left, math.inf, (fault.cause_text,), colour, fill)
 
     def _paint_roles(self, painter: QPainter, theme: Theme, lane: Lane) -> Iterator[Caption]:
-        for left, right, interval in boxes(lane.roles, self._scale, _precedence):
-            if interval.role is Role.CANDIDATE and interval.reachability not in LOST:
+        for left, right, part in boxes(lane.parts, self._scale, lambda part: (_BY_SEVERITY.index(part.kind),)):
+            if part.kind == "candidate":
                 draw_dashes(painter, left, 0, right - left, theme.warning, 2)
-                texts, is_notable = (self._state.role_text(interval.role),), interval.until_ns - interval.since_ns >= NS
-                yield Caption(left, math.inf if is_notable else right, texts, theme.warning_text, theme.background)
-            elif interval.role is Role.UNKNOWN and interval.reachability is Reachability.UNKNOWN:
+                end = math.inf if part.until_ns - part.since_ns >= NS else right
+                yield Caption(left, end, (part.word,), theme.warning_text, theme.background)
+            elif part.kind == "unknown":
                 _draw_unknown(painter, theme, left, right)
             else:
                 draw_horizontal_line(painter, left, 0, right - left, theme.mark)
 
     def _paint_trouble(self, painter: QPainter, theme: Theme, lane: Lane | None) -> Iterator[Caption]:
         """Draw the times in which the node was lost, or in which the cluster had no leader."""
-        spans: list[tuple[int, int, str]] = []
-        if lane is None:
-            spans = [
-                (interval.since_ns, interval.until_ns, "no leader")
-                for interval in self.leads
-                if interval.is_known and not interval.leader
-            ]
-        for interval in () if lane is None else lane.roles:
-            if interval.reachability in LOST:
-                since_ns = spans.pop()[0] if spans and spans[-1][1] == interval.since_ns else interval.since_ns
-                spans.append((since_ns, interval.until_ns, interval.reachability.value))
-        for since_ns, until_ns, word in spans:
-            if until_ns <= self._scale.since_ns or since_ns >= self._scale.until_ns:
-                continue
-            left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
-            draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
-            causes = {
-                incident.key: fault.cause_text
-                for incident in self._incidents
-                for fault in (incident.faults_of(lane.node, since_ns, until_ns) if lane else ())
-            }
-            if self._focus is None or self._focus.key not in causes:
-                text = next(reversed(causes.values()), word)
-                yield Caption(left, right if lane is None else math.inf, (text,), theme.critical_text, theme.background)
+        leaderless = (lead for lead in self.leads if lead.is_known and not lead.leader)
+        parts = lane.parts if lane else [Part(LOST_KIND, one.since_ns, one.until_ns, "no leader") for one in leaderless]
+        for part in parts:
+            if part.kind == LOST_KIND and part.since_ns < self._scale.until_ns:
+                left, right = self._scale.clip(part.since_ns), self._scale.clip(part.until_ns)
+                draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
+                if not (self._focus and part.incident and self._focus.key == part.incident.key):
+                    yield Caption(
+                        left, math.inf if lane else right, (part.word,), theme.critical_text, theme.background
+                    )
 
     def paint_name(
         self, painter: QPainter, look: Look, lane: Lane, middle: float, *, has_role: bool, is_past: bool
@@ -190,8 +168,8 @@ class Lanes:
         """Write the name of a node into the gutter, with the symbol of its present role if `has_role`."""
         theme, px, left = look.theme, look.measures.body, 0
         if has_role:
-            symbol, colour = ROLE_SYMBOLS[lane.role], theme.role_colour(lane.role)
-            symbol, colour = ("cross", theme.critical) if lane.is_lost else (symbol, colour)
+            symbol, colour = ROLE_SYMBOLS[lane.now.role], theme.role_colour(lane.now.role)
+            symbol, colour = ("cross", theme.critical) if lane.now.is_lost else (symbol, colour)
             draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
             left = 24
         name = fit_name(look.names, lane.node, px, look.measures.gutter - left - _GAP_PX, QFont.Weight.Normal)
@@ -208,7 +186,7 @@ class Lanes:
         interval = self._role_at(node, at_ns)
         if interval is None:
             return ""
-        return f"{node}: {_role_text(interval, self._state)}\n{_range_text(interval, times)}"
+        return f"{node}: {_role_text(interval)}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
         """Return when the role or the leadership at that time began."""
@@ -218,16 +196,16 @@ class Lanes:
     def rows(self) -> Iterator[tuple[float, str, str]]:
         """Yield the roles in the time range as a table: seconds since the epoch, node, role."""
         for lane in self.lanes:
-            for role in lane.roles:
-                if role.since_ns < self._scale.until_ns and role.until_ns > self._scale.since_ns:
-                    yield role.since_ns / 1e9, lane.node, _role_text(role, self._state)
+            for role in lane.parts:
+                if role.since_ns < self._scale.until_ns:
+                    yield role.since_ns / 1e9, lane.node, _role_text(role)
 
     def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
         return next((interval for interval in self.leads if interval.since_ns <= at_ns < interval.until_ns), None)
 
-    def _role_at(self, node: str, at_ns: int) -> RoleInterval | None:
+    def _role_at(self, node: str, at_ns: int) -> Part | None:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
-        known = () if lane is None else lane.roles
+        known = () if lane is None else lane.parts
         return next((interval for interval in known if interval.since_ns <= at_ns < interval.until_ns), None)
 
 
@@ -269,56 +247,11 @@ def boxes(
     return found
 
 
-def _precedence(interval: RoleInterval) -> tuple[int, ...]:
-    return (_BY_SEVERITY.index(interval.role),)
+def _role_text(part: Part) -> str:
+    return with_term(part.word[:1].upper() + part.word[1:], part.term)
 
 
-def _role_text(interval: RoleInterval, state: ClusterState) -> str:
-    if interval.reachability in LOST:
-        return interval.reachability.value.capitalize()
-    return _with_term(state.role_text(interval.role).capitalize(), interval.term)
-
-
-def _nodes_of(period: Period, scale: TimeScale) -> Iterator[str]:
-    since_ns = max(scale.since_ns, period.since_ns)
-    for name, spans in period.state.role_spans.items():
-        if name in period.state.members or spans[-1].since_ns > since_ns:
-            yield name
-
-
-def _lane(name: str, periods: Sequence[Period], health: ClusterHealth) -> Lane:
-    roles: list[RoleInterval] = []
-    for period in periods:
-        own = period.state.role_spans.get(name, ())
-        for interval in role_intervals(own, period.until_ns):
-            since_ns, until_ns = max(interval.since_ns, period.since_ns), min(interval.until_ns, period.until_ns)
-            if until_ns > since_ns:
-                roles.append(replace(interval, since_ns=since_ns, until_ns=until_ns))
-    member = health.members.get(name) or MemberHealth(name)
-    return Lane(name, member.role, member.is_lost, roles)
-
-
-def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
-    since_ns, state = max(scale.since_ns, period.since_ns), period.state
-    # There can be very many, so only those in the time range are examined.
-    led = tuple(
-        leadership for leadership in state.leaderships if leadership.until_ns is None or leadership.until_ns > since_ns
-    )
-    blind = tuple(span for span in state.blind_spans if span.until_ns is None or span.until_ns > since_ns)
-    outages = tuple(outage for outage in state.outages if outage.ended_ns is None or outage.ended_ns > since_ns)
-    visible = replace(state, leaderships=led, blind_spans=blind, outages=outages, now_ns=period.until_ns)
-    for lead in leadership_intervals(visible):
-        if lead.until_ns > since_ns and lead.since_ns < period.until_ns:
-            yield replace(
-                lead, since_ns=max(lead.since_ns, period.since_ns), until_ns=min(lead.until_ns, period.until_ns)
-            )
-
-
-def _with_term(text: str, term: int | None) -> str:
-    return text if term is None else f"{text}, term {count_text(term)}"
-
-
-def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle, *, has_duration: bool = True) -> str:
+def _range_text(span: LeadershipInterval | Part, times: TimeStyle, *, has_duration: bool = True) -> str:
     since, until = (date_time_text(at_ns, times, digits=9, with_zone=True) for at_ns in (span.since_ns, span.until_ns))
     return f"{since} to {until}" + (f", {duration_text(span.until_ns - span.since_ns)}" if has_duration else "")
 

@@ -1,0 +1,108 @@
+"""Who led and which role each member had over time, as window, report and terminal draw it."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_intervals, role_intervals
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import LOST
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import sorted_names
+
+LOST_KIND: Final = "lost"
+
+
+class Part(NamedTuple):
+    """A part of a member's lane.
+
+    kind:     the value of its role, or `LOST_KIND` if it took no part in the cluster
+    word:     the role as its source calls it, or why it was lost
+    incident: the one that says why
+    """
+
+    kind: str
+    since_ns: int
+    until_ns: int
+    word: str
+    term: int | None = None
+    incident: Incident | None = None
+
+
+def with_term(text: str, term: int | None) -> str:
+    """Return `leader, term 5`, for example."""
+    return text if term is None else f"{text}, term {count_text(term)}"
+
+
+def leader_lane(periods: Sequence[Period], since_ns: int) -> list[LeadershipInterval]:
+    """Return the leaders that are not over by `since_ns`, oldest first, and the times without a known one."""
+    found: list[LeadershipInterval] = []
+    for period in periods:
+        first_ns, last_ns, state = max(since_ns, period.since_ns), period.until_ns, period.state
+        # There can be very many, so only those in the time range are examined.
+        led = tuple(span for span in state.leaderships if (span.until_ns or last_ns) > first_ns)
+        blind = tuple(span for span in state.blind_spans if (span.until_ns or last_ns) > first_ns)
+        outages = tuple(outage for outage in state.outages if (outage.ended_ns or last_ns) > first_ns)
+        visible = replace(state, leaderships=led, blind_spans=blind, outages=outages, now_ns=last_ns)
+        found += (
+            replace(lead, since_ns=max(lead.since_ns, period.since_ns))
+            for lead in leadership_intervals(visible)
+            if lead.until_ns > first_ns
+        )
+    return found
+
+
+def member_lanes(
+    periods: Sequence[Period], leads: Sequence[LeadershipInterval], since_ns: int
+) -> dict[str, list[Part]]:
+    """Return the parts that are not over by `since_ns`, oldest first, of each node that was a member since then."""
+    found: dict[str, list[Part]] = {}
+    for period in periods:
+        for node, spans in period.state.role_spans.items():
+            if node in period.state.members or spans[-1].since_ns > max(since_ns, period.since_ns):
+                parts = (part for part in _parts(node, period) if part.until_ns > since_ns)
+                found.setdefault(node, []).extend(piece for part in parts for piece in _confirmed(part, node, leads))
+    return {node: found[node] for node in sorted_names(found)}
+
+
+def _parts(node: str, period: Period) -> list[Part]:
+    parts: list[Part] = []
+    for role in role_intervals(period.state.role_spans[node], period.until_ns):
+        since_ns, until_ns = max(role.since_ns, period.since_ns), min(role.until_ns, period.until_ns)
+        if until_ns <= since_ns:
+            continue
+        part = Part(role.role.value, since_ns, until_ns, period.state.role_text(role.role), role.term)
+        if role.reachability in LOST:
+            part = Part(LOST_KIND, since_ns, until_ns, role.reachability.value)
+        # A candidate has a new term every second or two.
+        if part.kind in (LOST_KIND, Role.CANDIDATE.value) and parts and parts[-1].kind == part.kind:
+            part = part._replace(since_ns=parts.pop().since_ns) if parts[-1].until_ns == since_ns else part
+        parts.append(part)
+    return [_with_cause(part, node, period) if part.kind == LOST_KIND else part for part in parts]
+
+
+def _with_cause(part: Part, node: str, period: Period) -> Part:
+    for incident, _number in reversed(period.incidents):
+        if faults := incident.faults_of(node, part.since_ns, part.until_ns):
+            return part._replace(word=faults[-1].cause_text, incident=incident)
+    return part
+
+
+def _confirmed(part: Part, node: str, leads: Sequence[LeadershipInterval]) -> Iterator[Part]:
+    """Yield a part, in which a leader is unknown while `leads` has another or none. A role is seen to end later."""
+    if part.kind == Role.LEADER.value:
+        for lead in leads[bisect_right(leads, part.since_ns, key=lambda lead: lead.until_ns) :]:
+            if lead.since_ns >= part.until_ns:
+                break
+            if lead.leader != node:
+                if lead.since_ns > part.since_ns:
+                    yield part._replace(until_ns=lead.since_ns)
+                since_ns, until_ns = max(part.since_ns, lead.since_ns), min(part.until_ns, lead.until_ns)
+                yield Part(Role.UNKNOWN.value, since_ns, until_ns, Role.UNKNOWN.value)
+                part = part._replace(since_ns=until_ns)
+    if part.until_ns > part.since_ns:
+        yield part
