@@ -1,9 +1,10 @@
 """What all parts of a window read: what its navigator shows, the theme and the time format."""
 
+import time
 from collections.abc import Iterable
 from typing import Final
 
-from PySide6.QtCore import QObject, QSettings, Signal
+from PySide6.QtCore import QObject, QSettings, QTimer, Signal
 
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -19,6 +20,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
+from helios_desktop.core.system.time_zone import reload_time_zone
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.shown import File, Page, Paused, Shown, content_of, live_of, replay_of, source_of
 from helios_desktop.qt.style.theme import Theme
@@ -26,6 +28,7 @@ from helios_desktop.qt.wording.connection_text import connection_summary
 
 _EMPTY_STATE = ClusterState()
 _CALM_AFTER_NS: Final = 60 * NS
+_ZONE_CHECK_MS: Final = 5_000
 
 
 class ViewContext(QObject):
@@ -41,7 +44,7 @@ class ViewContext(QObject):
     leaving_cluster = Signal()
     """Precedes `source_changed` if that is another cluster. Selections and filters end, being about the old one."""
     appearance_changed = Signal()
-    """The theme or the time format has changed."""
+    """The theme, the time format or the machine's time zone has changed."""
     node_changed = Signal()
     """The user opened or closed a node."""
     subscriptions_requested = Signal()
@@ -66,6 +69,15 @@ class ViewContext(QObject):
         self._node: str | None = None
         self._story: IncidentStory | None = None
         self._is_story_past = False
+        self._zone = reload_time_zone()
+        zone_timer = QTimer(self)
+        zone_timer.timeout.connect(self._follow_zone)
+        zone_timer.start(_ZONE_CHECK_MS)
+
+    def _follow_zone(self) -> None:
+        if (zone := reload_time_zone()) != self._zone:
+            self._zone = zone
+            self.appearance_changed.emit()
 
     def _follow(self, before: Shown) -> None:
         old, new = source_of(before), self.source
@@ -202,6 +214,11 @@ class ViewContext(QObject):
         if isinstance(content, Paused):
             return content.at_ns
         return 0 if (source := self.source) is None else source.now_ns()
+
+    @property
+    def present_ns(self) -> int:
+        """The real time, whatever time is shown."""
+        return time.time_ns() if self.live is None else self.live.now_ns()
 
     @property
     def health(self) -> ClusterHealth:

@@ -26,12 +26,8 @@ from helios_desktop.core.graphs.definitions import (
 )
 from helios_desktop.core.graphs.lanes import leader_lane
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.time_axis import round_step_s
-from helios_desktop.core.model.formatting import (
-    amount_text,
-    rate_text,
-    tick_time_text,
-)
+from helios_desktop.core.graphs.time_axis import time_ticks
+from helios_desktop.core.model.formatting import amount_text, rate_text
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
 
@@ -238,11 +234,9 @@ def _runs(drawn: Iterable[tuple[str, str]]) -> Content:
 
 def _tick_labels(axis: TimeAxis) -> str:
     cell_s, width, text = 2 * axis.step_s, axis.columns // 2, ""
-    step_s = round(round_step_s(max(10, cell_s * len(" 00:00:00 "))))
-    for at_s in range(math.ceil(axis.start_s / step_s) * step_s, int(axis.now_s) + 1, step_s):
-        label = tick_time_text(at_s * NS, step_s, None)
-        start = axis.cell(at_s * NS) - len(label) // 2
-        if len(text) <= start <= width - len(label):
+    for at_s, label in time_ticks(axis.start_s, axis.now_s, max(10, cell_s * len(" 00:00:00 ")), None).items():
+        start = axis.cell(round(at_s) * NS) - len(label) // 2
+        if len(text) + bool(text) <= start <= width - len(label):
             text = text.ljust(start) + label
     return text.ljust(width)
 

@@ -25,7 +25,7 @@ from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
 from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Samples, median
-from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, round_step_s
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import Clock, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
@@ -66,15 +66,11 @@ class Tick(NamedTuple):
     text: str
 
 
-def time_ticks(span: Range, clock: Clock) -> list[Tick]:
+def axis_ticks(span: Range, clock: Clock) -> list[Tick]:
     """Return the labels of the time axis, at round times of the report's zone."""
     since_s, until_s = span[0] / NS, span[1] / NS
-    step_s = math.ceil(round_step_s((until_s - since_s) / _MAX_TICKS))
-    offset = clock.moment(span[0]).utcoffset()
-    shift_s = 0 if offset is None else int(offset.total_seconds())
-    first = math.ceil((since_s + shift_s) / step_s)
-    times = ((number * step_s - shift_s) * NS for number in range(first, first + _MAX_TICKS + 1))
-    found = [Tick(round(percent(at_ns, span), 2), clock.tick(at_ns, step_s)) for at_ns in times if at_ns <= span[1]]
+    labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
+    found = [Tick(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
     return [tick for tick in found if 3 <= tick.x <= 97]
 
 
@@ -343,7 +339,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         max(0, len(nodes) - MAX_LANES),
         graphs,
         _shades(found, span, clock),
-        time_ticks(span, clock),
+        axis_ticks(span, clock),
         list(zip(marks, spread(marks, _MARK_GAP), strict=True)),
     )
 

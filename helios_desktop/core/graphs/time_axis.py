@@ -8,13 +8,18 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.model.formatting import (
-    NO_BREAK_SPACE,
     TimeStyle,
+    Zone,
     age_text,
-    moment,
+    amount_text,
+    count_days,
+    day_text,
+    offset_s,
+    plain_numbers,
+    point_text,
     signed_text,
     split_unit,
-    tick_time_text,
+    zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
 
@@ -24,7 +29,7 @@ _STEPS_S: Final = (
     *(0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5),
     *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800),
 )
-_LABEL_WIDTH_PX: Final = 150
+_DAY_S: Final = 86_400
 _MAX_TICKS: Final = 200
 _MAX_EXACT_FLOAT: Final = 2.0**52
 """Above this, a float cannot represent fractions."""
@@ -77,42 +82,39 @@ class TimeScale(NamedTuple):
         return self._replace(since_ns=since_ns, until_ns=since_ns + span_ns)
 
 
-class TimeTicks(NamedTuple):
-    """Ticks in epoch seconds, `step_s` apart."""
+def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
+    """Return the labels of round times in [start_s, end_s], about `room_s` or more apart, by epoch seconds.
 
-    step_s: float
-    at_s: list[float]
-
-
-def round_step_s(wanted_s: float) -> float:
-    """Return the shortest round time between two ticks that is at least `wanted_s`."""
-    return next((step for step in _STEPS_S if step >= wanted_s), math.ceil(wanted_s / 604_800) * 604_800)
-
-
-def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, now_s: float) -> TimeTicks:
-    """Return round times in [start_s, end_s], in the zone of `style`, far enough apart for their labels.
-
-    Relative ticks are counted back from `now_s`.
+    Midnight is labelled with its day. Relative ticks are counted back from `now_s`.
     """
-    span_s = end_s - start_s
-    if not (span_s > 0 and math.isfinite(span_s)):
-        return TimeTicks(1, [])
-    step_s = round_step_s(span_s * _LABEL_WIDTH_PX / max(width_px, _LABEL_WIDTH_PX))
-    if style is TimeStyle.RELATIVE:
-        origin_s = now_s
-    else:
-        offset = moment(int(end_s) * NS, style).utcoffset()
-        origin_s = -offset.total_seconds() if offset else 0.0
-    first = math.ceil((start_s - origin_s) / step_s)
-    last = math.floor((end_s - origin_s) / step_s)
-    return TimeTicks(step_s, [origin_s + step_s * number for number in range(first, min(last, first + _MAX_TICKS) + 1)])
+    room_s = max(room_s, (end_s - start_s) / _MAX_TICKS)
+    step_s = next((step for step in _STEPS_S if step >= room_s), math.ceil(room_s / _STEPS_S[-1]) * _STEPS_S[-1])
+
+    def multiples(origin_s: float) -> list[float]:
+        first, last = math.ceil((start_s - origin_s) / step_s), math.floor((end_s - origin_s) / step_s)
+        return [origin_s + step_s * number for number in range(first, last + 1)]
+
+    if zone is TimeStyle.RELATIVE:
+        return {at_s: signed_text(age_text, round(at_s - now_s, 3) * NS) for at_s in multiples(now_s)}
+    # Which times are round depends on the offset, and that changes with daylight saving time.
+    offsets = {offset_s(int(at_s) * NS, zone) for at_s in (start_s, *multiples(0), end_s)}
+    ticks, last_s = dict[float, str](), -math.inf
+    for at_s, offset in sorted((at, ahead) for ahead in offsets for at in multiples(-ahead)):
+        at_ns = round(at_s * 1000) * 1_000_000
+        if offset_s(at_ns, zone) == offset and at_s - last_s > 0.6 * step_s:
+            is_midnight = (at_ns + offset * NS) % (_DAY_S * NS) == 0
+            ticks[at_s] = day_text(at_ns, zone) if is_midnight else point_text(at_ns, zone, step_s=step_s)
+            last_s = at_s
+    return ticks
 
 
-def tick_text(at_s: float, step_s: float, style: TimeStyle, now_s: float) -> str:
-    """Return the label of a tick, as precise as the step requires."""
-    if style is TimeStyle.RELATIVE:
-        return signed_text(age_text, round((at_s - now_s) * NS))
-    return tick_time_text(round(at_s * 1000) * 1_000_000, step_s, style)
+def axis_title(scale: TimeScale, style: TimeStyle, present_ns: int) -> str:
+    """Return the zone of a time axis, after the day if the axis has only one and that is not today."""
+    zone = zone_label(style, scale.until_ns)
+    if zone != zone_label(style, scale.since_ns):
+        zone = "local time"
+    has_day = count_days(style, *scale[:2]) == 1 and count_days(style, scale.until_ns, present_ns) > 1
+    return f"{day_text(scale.until_ns, style)}, {zone}" if has_day and style is not TimeStyle.RELATIVE else zone
 
 
 class AxisRange(NamedTuple):
@@ -150,15 +152,27 @@ class AxisRange(NamedTuple):
         return self.low + share * (self.top - self.low)
 
     def ticks(self, text: Callable[[float], str], most: int = 3) -> list[tuple[float, str]]:
-        """Return height and label of the grid lines, from the top down; on a log scale about `most` powers of ten."""
+        """Return height and label of the grid lines, from the top down; on a log scale about `most` powers of ten.
+
+        All labels are in one of the units of `text`. A linear scale names it only at the top.
+        """
         if self.is_log:
             decades = round(math.log10(self.top / self.low))
+            factor, unit = _unit_of(text, self.low * 10 ** math.ceil(decades / 2) if split_unit(text(1))[1] else 1)
             powers = range(decades, -1, -math.ceil(decades / max(1, most - 1)))
-            return [(at / decades, "0" if self.has_zero and not at else text(self.low * 10**at)) for at in powers]
-        top, *others = (text(self.value(share)) for share in (1.0, 0.5, 0.0))
-        _number, unit = split_unit(top)
-        middle, bottom = (label.removesuffix(NO_BREAK_SPACE + unit) for label in others)
-        return [(1.0, top), (0.5, middle), (0.0, "0" if self.low == 0 else bottom)]
+            return [
+                (at / decades, "0" if self.has_zero and not at else amount_text(self.low * 10**at * factor, unit))
+                for at in powers
+            ]
+        # Above a floor, three digits in a larger unit would make all labels the same.
+        factor, unit = _unit_of(text, 1 if self.low > 0 else self.top)
+        return [(at, amount_text(self.value(at) * factor, unit if at == 1 else "")) for at in (1.0, 0.5, 0.0)]
+
+
+def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
+    """Return the power of ten by which `text` multiplies this positive value, and the unit that it writes."""
+    number, unit = split_unit(text(value))
+    return 10.0 ** round(math.log10(float(plain_numbers(number).replace(" ", "")) / value)), unit
 
 
 def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) -> AxisRange:

@@ -19,6 +19,7 @@ UNKNOWN: Final = "—"
 NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 _MINUS: Final = "\N{MINUS SIGN}"
 _NS_PER_MS: Final = 1_000_000
+_DAY_NS: Final = 86_400 * NS
 _DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
 MB: Final = 1_000_000
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
@@ -218,10 +219,15 @@ def date_text(at_ns: int, zone: Zone) -> str:
     return f"{moment(at_ns, zone):%Y-%m-%d}"
 
 
+def day_text(at_ns: int, zone: Zone) -> str:
+    """Return a day like `22 Nov`."""
+    at = moment(at_ns, zone)
+    return f"{at.day} {_MONTHS[at.month - 1]}"
+
+
 def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
     """Return a time like `10:31` or `22 Nov 10:31`."""
-    at = moment(at_ns, zone)
-    return f"{at.day} {_MONTHS[at.month - 1]} {at:%H:%M}" if with_day else f"{at:%H:%M}"
+    return (f"{day_text(at_ns, zone)} " if with_day else "") + f"{moment(at_ns, zone):%H:%M}"
 
 
 def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
@@ -256,11 +262,27 @@ def interval_text(after_ns: int, until_ns: int, zone: Zone) -> str:
     return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
 
 
-def tick_time_text(at_ns: int, step_s: float, zone: Zone) -> str:
-    """Return the label of a tick on a time axis, as exact as the step between ticks needs."""
-    if step_s >= 86_400:
-        return f"{moment(at_ns, zone):%m-%d}"
-    return minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
+def offset_s(at_ns: int, zone: Zone) -> int:
+    """Return how far the zone is ahead of UTC at this time."""
+    return int((moment(at_ns, zone).utcoffset() or timedelta()).total_seconds())
+
+
+def repeated_offset(at_ns: int, zone: Zone) -> str:
+    """Return the offset, like `+01:00`, of a time that occurs twice because the clocks go back; otherwise ""."""
+    back_ns = (offset_s(at_ns - _DAY_NS, zone) - offset_s(at_ns + _DAY_NS, zone)) * NS
+    is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
+    return _offset(moment(at_ns, zone), TimeStyle.LOCAL).removeprefix("UTC") if is_repeated else ""
+
+
+def count_days(zone: Zone, *times_ns: int) -> int:
+    """Return on how many different days these times are."""
+    return len({moment(at_ns, zone).date() for at_ns in times_ns})
+
+
+def point_text(at_ns: int, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
+    """Return a time on a graph, as exact as `step_s` needs: `10:31:00`, `22 Nov 10:31`, `02:15:00+01:00` in autumn."""
+    clock = minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
+    return (f"{day_text(at_ns, zone)} " if with_day else "") + clock + repeated_offset(at_ns, zone)
 
 
 class Clock:
@@ -319,12 +341,6 @@ class Clock:
     def machine(self, at_ns: int) -> str:
         """Return RFC 3339 for the `datetime` attribute of HTML."""
         return self.moment(at_ns).isoformat(timespec="milliseconds")
-
-    def tick(self, at_ns: int, step_s: int) -> str:
-        """Return the label of a tick on the time axis, without parts that are the same for all ticks."""
-        at = self.moment(at_ns)
-        has_date = self._date and step_s < 86_400 and not (at.hour or at.minute or at.second)
-        return (f"{at:%m-%d} " if has_date else "") + tick_time_text(at_ns, step_s, self.zone)
 
 
 def _offset(at: datetime, zone: Zone = None) -> str:

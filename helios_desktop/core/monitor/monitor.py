@@ -67,6 +67,7 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
+from helios_desktop.core.system.time_zone import reload_time_zone
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
@@ -243,6 +244,7 @@ class Monitor:
                         continue
                     if not self._is_relayed:
                         self._check_clock()
+                    reload_time_zone()  # for the terminal view, printed events and quiet hours
                     self._on_observation(tick(self._steady_ns()))
                     self._sessions.poll(self.now_ns())
                     self._follow_throttle()

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import Zone, count_text, date_text, minute_text, time_text
+from helios_desktop.core.model.formatting import Zone, count_text, date_text, day_text, time_text
 from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.timeline.row import Row, RowKind
 
@@ -47,4 +47,4 @@ def day_heading(row: Row, above: Row | None, zone: Zone) -> str:
     """Return the heading above a row, such as `29 Dec`; "" if the row above it is of the same day."""
     if above is not None and date_text(above.at_ns, zone) == date_text(row.at_ns, zone):
         return ""
-    return minute_text(row.at_ns, zone, with_day=True).rpartition(" ")[0]
+    return day_text(row.at_ns, zone)

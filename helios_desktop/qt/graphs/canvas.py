@@ -29,8 +29,8 @@ from helios_desktop.core.graphs.definitions import (
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
 from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Span
-from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.formatting import time_text, zone_label
+from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
+from helios_desktop.core.model.formatting import count_days, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
@@ -564,7 +564,7 @@ class GraphCanvas(QWidget):
     def _paint_axis(self, painter: QPainter) -> None:
         view, area, px = self.view, self.axis_area, self._measures.axis
         middle = area.center().y()
-        draw_text(painter, 0, middle, zone_label(view.times, self.scale.until_ns), view.theme.text_tertiary, px)
+        draw_text(painter, 0, middle, axis_title(self.scale, view.times, view.present_ns), view.theme.text_tertiary, px)
         if view.has_position:
             draw_marker(painter, self.gutter + self.scale.clip(view.now_ns), 0, area.top(), view.theme.accent)
         for place, text, fill, colour in self._flags():
@@ -584,11 +584,15 @@ class GraphCanvas(QWidget):
             left = min(self.gutter + max(0.0, scale.clip(at_ns) - width / 2), area.right() - width)
             return QRectF(left, area.top() + 1, width, area.height() - 2), text, fill, colour
 
-        flags, now = list[_Flag](), time_text(view.now_ns, view.times)
+        def time_text(at_ns: int) -> str:
+            days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
+            return point_text(at_ns, view.times, with_day=days > 1)
+
+        flags, now = list[_Flag](), time_text(view.now_ns)
         if view.has_position:
             flags.append(flag(view.now_ns, now, theme.accent_fill, theme.on_accent))
         if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:
-            flags.append(flag(self.pointed_ns, time_text(self.pointed_ns, view.times), theme.surface, theme.text))
+            flags.append(flag(self.pointed_ns, time_text(self.pointed_ns), theme.surface, theme.text))
         if self.range.selected is None and not view.is_replay:
             present = flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0)
             if not any(present[0].intersects(place) for place, *_ in flags):

@@ -1,17 +1,15 @@
 """The time axis below the graphs. It needs pyqtgraph, so it is imported after the first paint."""
 
-import math
 from collections.abc import Sequence
 from typing import Any, Final
 
 import pyqtgraph as pg
-from pyqtgraph.graphicsItems.DateAxisItem import TickSpec, ZoomLevel, makeMSStepper, makeSStepper
 from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QFontMetrics, QPainter
 from PySide6.QtWidgets import QGraphicsScene, QWidget
 
-from helios_desktop.core.graphs.time_axis import TimeScale, tick_text
-from helios_desktop.core.model.formatting import TimeStyle, tick_time_text
+from helios_desktop.core.graphs.time_axis import TimeScale, time_ticks
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Look
 from helios_desktop.qt.style.theme import ui_font
@@ -19,23 +17,17 @@ from helios_desktop.qt.style.theme import ui_font
 _ROOM_DIGITS: Final = 18
 """Ticks are at least this many digits apart, unless the axis then has room for fewer than `_WANTED_TICKS`."""
 _WANTED_TICKS: Final = 6
-_STEPS: Final = {
-    math.inf: TickSpec(86_400, makeSStepper(86_400), "", [1, 2, 7]),
-    43_200: TickSpec(3_600, makeSStepper(3_600), "", [1, 2, 3, 6, 12]),
-    1_800: TickSpec(60, makeSStepper(60), "", [1, 2, 5, 10, 15, 30]),
-    30: TickSpec(1, makeSStepper(1), "", [1, 2, 5, 10, 15, 30]),
-    0.5: TickSpec(0.001, makeMSStepper(0.001), "", [1, 2, 5]),
-}
-"""By the longest step in seconds. With pyqtgraph's own, ten minutes have either ten ticks or two."""
+_MIN_DIGITS: Final = 7
 
 
-class DateAxis(pg.DateAxisItem):
-    """Writes times like the rest of the window."""
+class DateAxis(pg.AxisItem):
+    """Has the ticks of the report and the terminal. Those of pyqtgraph's `DateAxisItem` know only one UTC offset."""
 
     def __init__(self, box: pg.ViewBox) -> None:
-        super().__init__(pen=pg.mkPen(None), maxTickLength=0)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
         self.autoSIPrefix = False  # it lays out the title of the axis again with each range
-        self._times, self._now_s = TimeStyle.UTC, 0.0
+        self._times, self._now_s, self._room_px = TimeStyle.UTC, 0.0, 1.0
+        self._labels: dict[float, str] = {}
         self._covered: Sequence[QRectF] = ()
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         box.scene().addItem(self)
@@ -43,14 +35,8 @@ class DateAxis(pg.DateAxisItem):
     def draw(self, area: QRectF, look: Look, now_ns: int) -> None:
         """Fill this area of the scene. Relative times are counted back from `now_ns`."""
         self._times, self._now_s, font = look.times, now_ns / NS, ui_font(look.measures.axis)
-        self.utcOffset = None if look.times is TimeStyle.LOCAL else 0
-        digits = min(_ROOM_DIGITS, int(area.width() / _WANTED_TICKS / QFontMetrics(font).horizontalAdvance("0")))
-        self.zoomLevels: Any = {
-            longest_s: ZoomLevel(
-                [step], "0" * max(digits, len(tick_time_text(now_ns, step.spacing, TimeStyle.UTC)) + 1)
-            )
-            for longest_s, step in _STEPS.items()
-        }
+        digit_px = QFontMetrics(font).horizontalAdvance("0")
+        self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))
         offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -62,18 +48,22 @@ class DateAxis(pg.DateAxisItem):
         self._covered, self.picture = [self.mapRectFromScene(area) for area in covered], None
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
-        """Return each step in seconds with its round times, or with round ages."""
-        origin_s = self._now_s if self._times is TimeStyle.RELATIVE else 0
-        levels = super().tickValues(first_s - origin_s, last_s - origin_s, size)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        return [(step_s, [origin_s + at_s for at_s in ticks]) for step_s, ticks in levels]
+        """Return one level of ticks, in seconds since the epoch."""
+        room_s = (last_s - first_s) * self._room_px / max(size, self._room_px)
+        self._labels = time_ticks(first_s, last_s, room_s, self._times, self._now_s)
+        return [(room_s, list(self._labels))]
 
-    def tickStrings(self, values: Sequence[float], _scale: float, spacing: float) -> list[str]:
-        """Return the labels of times in seconds since the epoch."""
-        return [tick_text(at_s, spacing, self._times, self._now_s) for at_s in values]
+    def tickStrings(self, values: Sequence[float], _scale: float, _spacing: float) -> list[str]:
+        """Return the labels of the last `tickValues`."""
+        return [self._labels[at_s] for at_s in values]
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
-        """Draw the labels that are not covered."""
-        free = [label for label in labels if not any(map(label[0].intersects, self._covered))]
+        """Draw the labels that are not covered, and do not touch the previous one."""
+        free, taken = [], list(self._covered)
+        for label in labels:
+            if not any(map(label[0].intersects, taken)):
+                free.append(label)
+                taken.append(label[0])
         super().drawPicture(painter, line, [], free)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 
 

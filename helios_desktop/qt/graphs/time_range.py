@@ -15,8 +15,10 @@ from helios_desktop.core.model.formatting import (
     TimeStyle,
     age_text,
     clock_style,
+    count_days,
     date_time_text,
-    time_text,
+    point_text,
+    repeated_offset,
     zone_label,
     zone_of,
 )
@@ -113,11 +115,15 @@ class VisibleRange(QObject):
         end_s = math.ceil(end_s / step_s) * step_s
         return end_s - length_s, end_s
 
-    def text(self, times: TimeStyle) -> str:
-        """Return the current range as text: `5 min`, or `03:12:00 – 03:14:30`."""
+    def text(self, times: TimeStyle, present_ns: int) -> str:
+        """Return the current range: `5 min`, `03:12:00 – 03:14:30` if it is today, or `28 Dec 22:00 – 29 Dec 06:00`."""
         if self.selected is None:
             return length_text(self.shown_length_s)
-        start, end = (time_text(round(at_s * NS), times) for at_s in self.selected)
+        start_ns, end_ns = (round(at_s * NS) for at_s in self.selected)
+        has_day = count_days(times, start_ns, end_ns, present_ns) > 1
+        step_s = 60 if has_day and end_ns - start_ns >= 3_600 * NS else 1
+        start = point_text(start_ns, times, with_day=has_day, step_s=step_s)
+        end = point_text(end_ns, times, with_day=count_days(times, start_ns, end_ns) > 1, step_s=step_s)
         return f"{start} \N{EN DASH} {end}"
 
 
@@ -157,9 +163,9 @@ class RangeMenu(QMenu):
         self.aboutToShow.connect(self._check)
         button.clicked.connect(self._open)
 
-    def show_range(self, times: TimeStyle) -> None:
+    def show_range(self, times: TimeStyle, present_ns: int) -> None:
         """Write the current range on the button."""
-        text = self._range.text(times)
+        text = self._range.text(times, present_ns)
         if text != self._button.text():
             self._button.show_parts(text, "")
             self._button.setAccessibleName(f"Time range: {text}")
@@ -180,13 +186,15 @@ class RangeDialog(ModalDialog):
         super().__init__("Time range", parent, _WIDTH_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)
-        self.start, self.end = (QLineEdit(date_time_text(round(at_s * NS), self._times)) for at_s in view)
+        ends_ns = [round(at_s * NS) for at_s in view]
+        self.start, self.end = (
+            QLineEdit(date_time_text(at_ns, self._times) + repeated_offset(at_ns, self._times)) for at_ns in ends_ns
+        )
         self.problem = make_note(kind="problem")
         self.problem.hide()
         form = make_form()
-        zone = zone_label(self._times, round(view[1] * NS))
-        add_row(form, f"From ({zone})", self.start)
-        add_row(form, f"To ({zone})", self.end)
+        add_row(form, f"From ({zone_label(self._times, ends_ns[0])})", self.start)
+        add_row(form, f"To ({zone_label(self._times, ends_ns[1])})", self.end)
         cancel, show = QPushButton("Cancel"), QPushButton("Show")
         cancel.clicked.connect(self.reject)
         show.clicked.connect(self.accept)
@@ -215,9 +223,17 @@ class RangeDialog(ModalDialog):
     def _parse(self, text: str) -> int:
         text = text.strip()
         first_ns, last_ns = (round(at_s * NS) for at_s in self._known)
+        lacks_offset = False
         if " " in text:
             # A date and a time are in the window's zone, with the UTC offset of that date.
             with suppress(ValueError, OverflowError, OSError):  # `parse_instant` reports what is wrong
                 typed, zone = datetime.fromisoformat(text), zone_of(self._times)
                 text = typed.replace(tzinfo=typed.tzinfo or zone).astimezone(zone).isoformat()
-        return resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))
+                lacks_offset = typed.tzinfo is None
+        at_ns = resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))
+        if lacks_offset and (offset := repeated_offset(at_ns, self._times)):
+            raise InstantError(
+                "This time occurs twice, because the clocks go back. "
+                f"Add its UTC offset, like {date_time_text(at_ns, self._times)}{offset} for the first."
+            )
+        return at_ns

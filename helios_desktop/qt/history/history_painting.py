@@ -7,7 +7,7 @@ import numpy as np
 from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 
-from helios_desktop.core.graphs.time_axis import TimeScale, tick_text, time_ticks
+from helios_desktop.core.graphs.time_axis import TimeScale, time_ticks
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
@@ -20,6 +20,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _TOP: Final = 10.0
+_TICK_PX: Final = 300
 _BASELINE: Final = 30.0
 _KNOB_PX: Final = 5.0
 _BAR_PX: Final = 4
@@ -148,9 +149,8 @@ def _paint_axis(painter: QPainter, scene: HistoryScene) -> None:
     start_s, end_s = scale.since_ns / NS, scale.until_ns / NS
     now = "" if view.is_replay else "now"
     right = scale.width_px - metrics.horizontalAdvance(now)
-    ticks = time_ticks(start_s, end_s, scale.width_px / 2, view.times, end_s)
-    for at_s in ticks.at_s:
-        text = tick_text(at_s, ticks.step_s, view.times, end_s)
+    room_s = (end_s - start_s) * _TICK_PX / max(scale.width_px, _TICK_PX)
+    for at_s, text in time_ticks(start_s, end_s, room_s, view.times, end_s).items():
         width = metrics.horizontalAdvance(text)
         x = (at_s - start_s) / (end_s - start_s) * scale.width_px - width / 2
         if x >= 0 and x + width < right - 8:

@@ -326,8 +326,8 @@ class Panels(QWidget):
         self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         for changed in (self.charts.range.changed, self.charts.updated, view.appearance_changed):
-            changed.connect(lambda: range_menu.show_range(view.times))
-        range_menu.show_range(view.times)
+            changed.connect(lambda: range_menu.show_range(view.times, view.present_ns))
+        range_menu.show_range(view.times, view.present_ns)
         self.charts.range.changed.connect(self.header.refresh)
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self.timeline.show_range)

@@ -151,7 +151,7 @@ def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     names = [one.parts[0] for one in page.all("div", class_="graph-name")]
     assert names == ["WAL fsync p99", "Late heartbeats", "Commits"]
     disk = page.all("div", class_="graph")[0]
-    assert disk.all("div", class_="level")[0].text == "1 s"
+    assert disk.all("div", class_="level")[0].text == "1 000 ms"
     colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
     assert colours == {name: one.light for name, one in member_colours(["n1", "n2", "n3"]).items()}
 

@@ -14,9 +14,9 @@ from helios_desktop.core.export.report_graphs import (
     Curve,
     Curves,
     add_bar,
+    axis_ticks,
     graph,
     spread,
-    time_ticks,
     y_on,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange
@@ -72,7 +72,7 @@ def test_names_of_lines_do_not_cover_each_other() -> None:
 
 def test_ticks_are_at_round_times() -> None:
     since_ns = 1_800_000_000 * NS + 90 * NS
-    ticks = time_ticks((since_ns, since_ns + 960 * NS), Clock(UTC, since_ns, since_ns + 960 * NS))
+    ticks = axis_ticks((since_ns, since_ns + 960 * NS), Clock(UTC, since_ns, since_ns + 960 * NS))
     assert [tick.text for tick in ticks] == ["08:02", "08:04", "08:06", "08:08", "08:10", "08:12", "08:14", "08:16"]
 
 

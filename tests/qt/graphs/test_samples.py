@@ -1,9 +1,11 @@
 """What the graphs draw, as numbers: samples, gaps, the axes and their texts."""
 
 import math
+from collections.abc import Callable
 from itertools import pairwise
 
 import numpy as np
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -20,10 +22,12 @@ from helios_desktop.core.graphs.samples import (
     times_without_data,
     value_at,
 )
-from helios_desktop.core.graphs.time_axis import axis_range, tick_text, time_ticks
+from helios_desktop.core.graphs.time_axis import AxisRange, axis_range, time_ticks
 from helios_desktop.core.model.formatting import (
     TimeStyle,
+    bytes_text,
     latency_text,
+    short_count_text,
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.actions import table_of
@@ -97,23 +101,36 @@ def test_value_at_returns_nearest_sample_within_reach() -> None:
 
 @given(st.floats(1e8, 2e9), st.floats(0.5, 1e8), st.integers(50, 3000))
 def test_time_ticks_are_evenly_spaced_with_room_for_labels(start_s: float, span_s: float, width: int) -> None:
-    ticks = time_ticks(start_s, start_s + span_s, width, TimeStyle.UTC, 0)
-    assert all(start_s - 1e-6 <= at <= start_s + span_s + 1e-6 for at in ticks.at_s)
-    assert all(math.isclose(b - a, ticks.step_s, rel_tol=1e-6, abs_tol=1e-6) for a, b in pairwise(ticks.at_s))
-    assert ticks.step_s / span_s * max(width, 150) >= 149
+    room_s = span_s * 50 / width
+    ticks = time_ticks(start_s, start_s + span_s, room_s, TimeStyle.UTC)
+    steps = [b - a for a, b in pairwise(ticks)]
+    assert all(start_s - 1e-6 <= at <= start_s + span_s + 1e-6 for at in ticks)
+    assert all(math.isclose(step, steps[0], abs_tol=1e-6) and step >= room_s - 1e-6 for step in steps)
 
 
 def test_time_ticks_are_at_round_times() -> None:
     start_s = 1_700_000_000.0  # 22:13:20 UTC
-    minutes = time_ticks(start_s, start_s + 300, 800, TimeStyle.UTC, 0)
-    assert [tick_text(at, minutes.step_s, TimeStyle.UTC, 0) for at in minutes.at_s] == [
-        "22:14", "22:15", "22:16", "22:17", "22:18",
-    ]  # fmt: skip
-    seconds = time_ticks(start_s, start_s + 30, 600, TimeStyle.UTC, 0)
-    assert tick_text(seconds.at_s[0], seconds.step_s, TimeStyle.UTC, 0) == "22:13:20"
-    relative = time_ticks(start_s, start_s + 300, 800, TimeStyle.RELATIVE, start_s + 300)
-    assert tick_text(relative.at_s[-1], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "0\xa0s"
-    assert tick_text(relative.at_s[-2], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "\N{MINUS SIGN}1\xa0min"
+    minutes = time_ticks(start_s, start_s + 300, 56, TimeStyle.UTC)
+    assert list(minutes.values()) == ["22:14", "22:15", "22:16", "22:17", "22:18"]
+    assert time_ticks(start_s, start_s + 30, 7, TimeStyle.UTC)[start_s] == "22:13:20"
+    relative = time_ticks(start_s, start_s + 300, 56, TimeStyle.RELATIVE, start_s + 300)
+    assert list(relative.values())[-2:] == ["\N{MINUS SIGN}1\xa0min", "0\xa0s"]
+
+
+@pytest.mark.parametrize(
+    ("axis", "text", "expected"),
+    [
+        (AxisRange(0, 1_600), latency_text, "1.6 s|0.8|0"),
+        (AxisRange(0, 1), latency_text, "1 ms|0.5|0"),
+        (AxisRange(0.1, 1_000, is_log=True), latency_text, "1 000 ms|10 ms|0.1 ms"),
+        (AxisRange(-1e6, 1e6), bytes_text, "1 MB|0|\N{MINUS SIGN}1"),
+        (AxisRange(0, 1_000), short_count_text, "1 k|0.5|0"),
+        (AxisRange(1, 10_000, is_log=True), short_count_text, "10 000|100|1"),
+        (AxisRange(5_000, 5_004), short_count_text, "5 004|5 002|5 000"),
+    ],
+)
+def test_labels_of_an_axis_have_one_unit(axis: AxisRange, text: Callable[[float], str], expected: str) -> None:
+    assert "|".join(label for _share, label in axis.ticks(text)).replace("\xa0", " ") == expected
 
 
 def test_steps_do_not_cross_a_gap() -> None:
@@ -183,7 +200,7 @@ def test_axis_writes_the_unit_once() -> None:
 
 def test_axis_has_a_place_for_zero_and_for_negative_values() -> None:
     axis = axis_range(np.array([0, 1, 900.0]), 1, is_whole=True, is_level=False)
-    assert [text for _share, text in axis.ticks("{:g}".format, 9)] == ["1000", "100", "10", "1", "0"]
+    assert [text for _share, text in axis.ticks("{:g}".format, 9)] == ["1\xa0000", "100", "10", "1", "0"]
     assert axis_range(np.array([-7.0, 3.0]), 3, is_whole=True, is_level=False).share(-7) > 0
 
 

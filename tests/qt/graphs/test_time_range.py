@@ -6,7 +6,7 @@ from unittest import mock
 
 import pyqtgraph as pg
 import pytest
-from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtCore import QPoint, QPointF, QSettings, Qt, QTimer
 from PySide6.QtGui import QGuiApplication, QWheelEvent
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
@@ -15,7 +15,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.graphs.time_axis import TimeScale, axis_title, time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -122,10 +122,10 @@ def test_range_button_shows_and_changes_the_range(
     button = FlatButton(opens=True)
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
-    panel.range.changed.connect(lambda: menu.show_range(view.times))
+    panel.range.changed.connect(lambda: menu.show_range(view.times, view.present_ns))
     show(view, live.monitor)
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
-    menu.show_range(view.times)
+    menu.show_range(view.times, view.present_ns)
     assert button.text() == "1\xa0min"
     user.choose_in(menu, "1\xa0h")
     assert button.text() == "1\xa0h"
@@ -133,6 +133,10 @@ def test_range_button_shows_and_changes_the_range(
     assert GraphsPanel(view, settings).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
+    panel.range.select(START_S - 86_400, START_S - 86_310)
+    assert button.text() == "13 Nov 22:13:20 \N{EN DASH} 22:14:50"
+    panel.range.select(START_S - 86_400, START_S)
+    assert button.text() == "13 Nov 22:13 \N{EN DASH} 14 Nov 22:13"
 
 
 def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
@@ -183,7 +187,8 @@ def times_on_axis(panel: GraphsPanel) -> list[str]:
         (TimeStyle.UTC, 2, "22:13:19.500"),
         (TimeStyle.UTC, 500, "22:08 22:10 22:12"),
         (TimeStyle.LOCAL, 86_400, "06:00 12:00 18:00"),
-        (TimeStyle.LOCAL, 4 * 86_400, "11-12 11-13"),
+        (TimeStyle.LOCAL, 4 * 86_400, "12 Nov 13 Nov"),
+        (TimeStyle.LOCAL, 36 * 3_600, "18:00 14 Nov 06:00"),
         (TimeStyle.RELATIVE, 500, "-4min -2min"),
     ],
 )
@@ -219,3 +224,58 @@ def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, liv
     before = set(times_on_axis(panel))
     panel.point((START_S - 200) * NS)
     assert before - set(times_on_axis(panel)) == {"22:10"}
+
+
+def test_pointer_and_axis_name_the_day_unless_it_is_today(panel: GraphsPanel, live: Story) -> None:
+    show(panel.view, live.monitor)
+    for back_s, flag, title in ((0, "22:10:00", "UTC"), (86_400, "13 Nov 22:10:00", "13 Nov, UTC")):
+        panel.range.select(START_S - back_s - 500, START_S - back_s)
+        drawn(panel).point((START_S - back_s - 200) * NS)
+        assert [text for _place, text, *_ in panel._flags()] == [flag]
+        assert axis_title(panel.scale, TimeStyle.UTC, panel.view.present_ns) == title
+
+
+CLOCKS_BACK_S = 1_698_541_200.0  # 29 October 2023, when 03:00 became 02:00
+
+
+@sets_time_zone
+@pytest.mark.usefixtures("berlin")
+@pytest.mark.parametrize(
+    ("step_h", "expected"),
+    [
+        (1, "01:00|02:00+02:00|02:00+01:00|03:00|04:00"),
+        (6, "18:00|29 Oct|06:00|12:00"),
+        (24, "28 Oct|29 Oct|30 Oct|31 Oct"),
+    ],
+)
+def test_ticks_are_round_and_distinct_when_the_clocks_go_back(step_h: int, expected: str) -> None:
+    step_s = step_h * 3_600
+    ticks = time_ticks(CLOCKS_BACK_S - 2 * step_s, CLOCKS_BACK_S + 2 * step_s, step_s, TimeStyle.LOCAL)
+    assert "|".join(ticks.values()) == expected
+
+
+@sets_time_zone
+@pytest.mark.usefixtures("berlin")
+def test_range_in_the_repeated_hour_has_its_offset_and_needs_it(panel: GraphsPanel) -> None:
+    shown = CLOCKS_BACK_S + 900, CLOCKS_BACK_S + 1_800
+    RangeDialog(panel, panel.range, shown, shown, TimeStyle.LOCAL).accept()
+    assert panel.range.selected == shown
+    assert panel.range.text(TimeStyle.LOCAL, int(shown[1]) * NS) == "02:15:00+01:00 \N{EN DASH} 02:30:00+01:00"
+    dialog = RangeDialog(panel, panel.range, shown, shown, TimeStyle.LOCAL)
+    dialog.start.setText("2023-10-29 02:15")
+    dialog.accept()
+    assert "occurs twice" in dialog.problem.text()
+
+
+@sets_time_zone
+@pytest.mark.usefixtures("berlin")
+def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
+    panel.view.set_appearance(DARK, TimeStyle.LOCAL)
+    show(panel.view, live.monitor)
+    panel.range.select(START_S - 500, START_S)
+    assert "23:10" in times_on_axis(panel)
+    with mock.patch.dict("os.environ", TZ="EST5"):
+        with qtbot.waitSignal(panel.view.appearance_changed):
+            for timer in panel.view.findChildren(QTimer, options=Qt.FindChildOption.FindDirectChildrenOnly):
+                timer.start(0)
+        assert "17:10" in times_on_axis(panel)
