@@ -211,7 +211,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
         kind.title,
         kind.value_text(worst),
         "lowest" if kind.is_low_bad else "peak",
-        kind.quantity.text(float(np.median(np.concatenate([curve.high[curve.columns] for _key, curve in lines])))),
+        kind.quantity.text(float(np.median(np.concatenate([curve.first[curve.columns] for _key, curve in lines])))),
         kind.quantity.text(kind.high) if math.isfinite(kind.high) else "",
         "all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
         sum(curve.samples for _key, curve in lines),

@@ -15,7 +15,7 @@ import numpy as np
 import numpy.typing as npt
 from msgspec import structs
 
-from helios_desktop.core.cluster.history.series import SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
@@ -23,7 +23,7 @@ from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
-from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.periods import IncidentMark, Period, SeriesSource
 from helios_desktop.core.graphs.samples import Samples, median
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import Clock, duration_text
@@ -124,13 +124,17 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock,
 
 
 class Curve:
-    """A line with its minimum and maximum per column, so that it shows every peak."""
+    """A line with its minimum and maximum per column, so that it shows every peak.
+
+    first: the first sample of each column. Unlike the extremes, these show what is usual
+    """
 
     def __init__(self, span: Range) -> None:
         self._span = span
         self._last_s = -math.inf
         self.samples = 0
         self.low, self.high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+        self.first = np.zeros(COLUMNS)
         self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
 
     @property
@@ -152,6 +156,7 @@ class Curve:
         columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
         is_first = np.isinf(self.low[columns]) & (np.diff(columns, prepend=-1) > 0)
         self._is_connected[columns[is_first]] = is_connected[is_first]
+        self.first[columns[is_first]] = values[is_first]
         np.minimum.at(self.low, columns, values)
         np.maximum.at(self.high, columns, values)
 
@@ -185,16 +190,16 @@ class Curves:
         self._curves: dict[SeriesKey, Curve] = {}
         self._known: set[SeriesKey] = set()
 
-    def add(self, store: SeriesStore) -> None:
+    def add(self, store: SeriesSource) -> None:
         """Add the samples of these series."""
         keys, wanted = set(store.keys()), set[SeriesKey]()
         if keys != self._known:
             self._known = keys
             wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
-        for key, series in store.items():
+        for key in sorted(keys):
             if key in wanted and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
-            if key in self._curves:
+            if key in self._curves and (series := store.get(key)) is not None:
                 self._curves[key].add(series.times_s, series.values, series.breaks_s)
 
     def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
@@ -264,9 +269,8 @@ def graph(
         [curve.high[curve.columns] for line, curve in found if not line.key.is_bound] or [np.empty(0)]
     )
     if during is None and len(values):
-        reading = GraphReading(
-            shown.value_text(values.max()), f"usually {shown.value_text(median(values))}", extreme="peak"
-        )
+        usual = median(np.concatenate([curve.first[curve.columns] for line, curve in found if not line.key.is_bound]))
+        reading = GraphReading(shown.value_text(values.max()), f"usually {shown.value_text(usual)}", extreme="peak")
     lines: list[DrawnLine] = []
     for series, curve in found:
         name = series.name

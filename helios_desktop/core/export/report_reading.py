@@ -6,22 +6,18 @@ checkpoint before a time of interest is folded again.
 
 import dataclasses
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from itertools import groupby
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
-from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS
-from helios_desktop.core.cluster.history.series import SamplesError, restore_series, with_leading_gap
-from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
+from helios_desktop.core.graphs.query import recorded_runs, series_of
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest, find_manifest
@@ -31,33 +27,31 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.recordings.reprocess import slice_start
+from helios_desktop.core.recordings.state_at import all_roles
 
 MAX_STORY_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
 """Shares of the progress bar."""
-_OBSERVATIONS_AT_ONCE: Final = 11_000
-"""A series keeps only its last samples, and the checkpoints within this many observations cannot have more."""
 
 
 @dataclasses.dataclass(frozen=True)
 class RecordedRange:
-    """The recorded part of a time range.
-
-    parts: its unbroken parts, each with the samples since its last checkpoint
-    """
+    """The recorded part of a time range."""
 
     reader: JournalReader
     manifest: Manifest
     span: Range
     summary: RangeSummary
-    parts: Sequence[tuple[TimeSlice, bytes]]
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
         """Add the recorded samples to these curves."""
-        for at, (part, tail) in enumerate(self.parts):
-            for done in _read_samples(self.reader, part, tail, curves):
-                job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * (at + done) / len(self.parts))
+        blocks = [block for run in recorded_runs(self.reader, *self.span) for block in run.blocks]
+        for done, block in enumerate(blocks, 1):
+            series = series_of(reversed(block()))
+            for graph in curves:
+                graph.add(series)
+            job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * done / len(blocks))
 
 
 @contextmanager
@@ -70,9 +64,7 @@ def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Jo
         parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
         read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
         job.update(_SESSIONS_SHARE)
-        summary = report_summary.read_summary([session for session, _tail in read], missing)
-        tails = [(part, tail) for part, (_session, tail) in zip(parts, read, strict=True)]
-        yield RecordedRange(reader, manifest, span, summary, tails)
+        yield RecordedRange(reader, manifest, span, report_summary.read_summary(read, missing))
 
 
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
@@ -88,10 +80,8 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
     return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
 
 
-def _read_session(
-    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job
-) -> tuple[RecordedPart, bytes]:
-    """Return the session of one part, and the samples since its last checkpoint."""
+def _read_session(reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job) -> RecordedPart:
+    """Return the session of one part."""
     begin = slice_start(reader, part, job.step)
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.
@@ -108,50 +98,5 @@ def _read_session(
             break
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
     is_cut = len(found) >= MAX_STORY_EVENTS
-    roles = _read_roles(reader, part, after.state)
-    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut), after.samples
-
-
-def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Mapping[str, Sequence[RoleSpan]]:
-    """Return the roles of each node. A state has only the last ones, which can be those of an hour.
-
-    A partitioned node starts elections all the time, and each one is a new term.
-    """
-    found = dict(end.role_spans)
-    while True:
-        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
-        since_ns = max(firsts_ns, default=0)
-        row = reader.checkpoint(reader.seq_at(since_ns)) if since_ns > part.first_ns else None
-        if row is None or row.run != part.run.id:
-            return found
-        try:
-            earlier = restore(row.state).role_spans
-        except CheckpointError:
-            return found
-        for node, spans in found.items():
-            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
-        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
-            return found
-
-
-def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves]) -> Iterator[float]:
-    """Add the samples of one part to the curves, and yield the share that is done."""
-    rows = reader.connection.execute(
-        "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
-        (part.run.id, part.first_seq, part.last_seq),
-    ).fetchall()
-    done = 0
-    for _block, group in groupby(rows, lambda row: row[0] // _OBSERVATIONS_AT_ONCE):
-        some = list(group)
-        done += len(some)
-        samples = reader.samples(part.run.id, some[-1][0], len(some))
-        _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
-        yield done / len(rows)
-    _add_samples(curves, [tail])
-
-
-def _add_samples(curves: Sequence[Curves], samples: Sequence[bytes]) -> None:
-    with suppress(SamplesError):  # samples of another version; the graph has a gap there
-        store = restore_series(sample for sample in samples if sample)
-        for graph in curves:
-            graph.add(store)
+    roles = all_roles(reader, part.run, part.first_ns, after.state)
+    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut)

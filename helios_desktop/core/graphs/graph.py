@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -18,6 +19,7 @@ from helios_desktop.core.graphs.samples import (
     Polyline,
     Samples,
     Span,
+    evenly_spread,
     growth,
     joined,
     median,
@@ -25,7 +27,7 @@ from helios_desktop.core.graphs.samples import (
     polyline,
     stepped,
     times_without_data,
-    value_at,
+    value_on_line,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
@@ -35,7 +37,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
-"""The pointer shows the value of a sample that is at most this far away: one and a half status periods."""
+"""Beside a line, the pointer shows the value of a sample at most this far away: one and a half status periods."""
 
 
 class IncidentFocus(NamedTuple):
@@ -164,10 +166,12 @@ class GraphRow:
             self.current = {line.line.name: line.last[1] for line in self.lines if not line.has_ended}
             self.reading = self.extreme() or self._latest()
             return
-        at_s, valid_s = min(pointed_ns, self.data.now_ns) / NS, self.definition.valid_s
+        data, valid_s, sign = self.data, self.definition.valid_s, -1 if self.definition.is_low_bad else 1
+        at_s = min(pointed_ns, max((data.now_ns, *(period.until_ns for period in data.periods)))) / NS
+        column_s = data.scale.span_ns / NS / data.scale.width_px
         reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
-        found = ((line.line.name, value_at(line.samples, at_s, reach_s)) for line in self.lines)
-        self.current = {name: sample[1] for name, sample in found if sample is not None}
+        found = ((line.line.name, value_on_line(line.samples, at_s, reach_s, column_s, sign)) for line in self.lines)
+        self.current = {name: value for name, value in found if value is not None}
         if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
             self.current, self.reading = {}, GraphReading("Off", is_old=True)
         else:
@@ -285,7 +289,9 @@ class GraphRow:
                 usual = before if len(before) else after[1:]
                 usual_value = median(usual) if len(usual) else math.nan
                 found.append((sign * float(values[at]), float(times_s[at]), line.line.name, usual_value))
-                unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, min(until_s, self.data.scale.until_ns / NS)))
+                if sign < 0:
+                    end_s = min(until_s, self.data.scale.until_ns / NS)
+                    unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, end_s))
         if not found:
             return None
         affected = self.data.affected
@@ -315,7 +321,7 @@ class GraphRow:
 
     def _fit_axis(self) -> AxisRange:
         """Make room for all that is drawn, which includes the way to the next sample outside of the time range."""
-        drawn = [line.visible.values for line in self.lines if len(line.visible.values)]
+        drawn = [evenly_spread(line.visible.values) for line in self.lines if len(line.visible.values)]
         usual = median(np.concatenate(drawn)) if drawn else 0.0
         for line in self.lines:
             drawn += [line.points.y[:-1][line.points.joins[:-1]], line.points.y[1:][line.points.joins[:-1]]]
@@ -341,12 +347,11 @@ def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale)
 
 def _samples_of(data: VisibleData, line: GraphLine) -> Sampled:
     parts: list[Sampled] = []
-    for period in data.periods:
-        series = period.series.get(line.key)
-        if series is not None:
+    edges_s = [-math.inf, *(period.since_ns / NS for period in data.periods[1:]), math.inf]
+    for period, (since_s, until_s) in zip(data.periods, pairwise(edges_s), strict=False):
+        if (series := period.series.get(line.key)) is not None:
             series = growth(series) if line.key.kind == "counter" else series
-            is_only = len(data.periods) == 1
-            parts.append(series if is_only else part_of(series, period.since_ns / NS, period.until_ns / NS))
+            parts.append(series if len(data.periods) == 1 else part_of(series, since_s, until_s))
     return joined(parts)
 
 

@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.history.series import Sampled
 
 FRESH_S: Final = 20.0
 """A value is current for this long: the slowest source reports one every 15 s."""
+_ENOUGH: Final = 20_000
 
 Array = npt.NDArray[np.float64]
 Indices = npt.NDArray[np.intp]
@@ -76,23 +77,6 @@ def _downsampled(x: Array, y: Array, gaps: Indices, columns: Indices, column_s: 
     return Polyline(np.repeat(x[begins], 2), ends.ravel(), joins)
 
 
-def downsampled(samples: Sampled, start_s: float, end_s: float, columns: int, *, is_counter: bool) -> Samples:
-    """Return a copy with a few samples per column that has all peaks. Those of a counter are in its increase."""
-    if not is_counter:
-        line = polyline(samples, start_s, end_s, columns)
-        return Samples(line.x, line.y, line.x[1:][~line.joins[:-1]])
-    times, values, breaks_s = part = part_of(samples, start_s, end_s)
-    if len(times) <= 4 * columns:
-        return part
-    rates = np.diff(values) / np.maximum(np.diff(times), 1e-9)
-    column = np.floor(times[1:] * columns / (end_s - start_s))
-    order, firsts = np.lexsort((rates, column)), np.flatnonzero(np.diff(column, prepend=-np.inf))
-    is_kept = (rates < 0) | np.isin(times[1:], breaks_s)
-    is_kept[order[firsts]] = is_kept[order[firsts - 1]] = is_kept[0] = is_kept[-1] = True
-    is_end = np.append(is_kept, False) | np.insert(is_kept, 0, False)
-    return Samples(times[is_end], values[is_end], breaks_s)
-
-
 def stepped(line: Polyline) -> Polyline:
     """Return the same points as steps: each value is valid until the next one."""
     if not len(line.x):
@@ -146,8 +130,14 @@ def extents(line: Polyline, left: float, right: float) -> Array:
     return np.sort([first, last], axis=0)
 
 
+def evenly_spread(values: Array) -> Array:
+    """Return enough of the values to tell what is usual. All those of a week would make the window pause."""
+    return values[:: 1 + len(values) // _ENOUGH]
+
+
 def median(values: Array) -> float:
     """Return the middle one of at least one value. `np.median` imports `numpy.ma`, which delays the first picture."""
+    values = evenly_spread(values)
     return float(np.partition(values, len(values) // 2)[len(values) // 2])
 
 
@@ -173,6 +163,20 @@ def value_at(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, floa
     return float(times[nearest]), float(samples.values[nearest])
 
 
+def value_on_line(samples: Sampled, at_s: float, reach_s: float, column_s: float, sign: int) -> float | None:
+    """Return the value that the line shows at a time; None if there is no line, and no sample within `reach_s`.
+
+    If several samples share the pixel, which is `column_s` wide, it is the highest one, or with `sign` -1 the lowest.
+    """
+    times, breaks_s = samples.times_s, samples.breaks_s
+    first, after, last = np.searchsorted(times, (at_s - column_s / 2, at_s, at_s + column_s / 2)).tolist()
+    if last > first:
+        return sign * float((sign * samples.values[first:last]).max())
+    is_joined = 0 < after < len(times) and not ((breaks_s > times[after - 1]) & (breaks_s <= times[after])).any()
+    found = value_at(samples, at_s, np.inf if is_joined else max(reach_s, column_s))
+    return None if found is None else found[1]
+
+
 def joined(parts: Sequence[Sampled]) -> Sampled:
     """Return successive parts as one. The line has a gap between them if they are more than `FRESH_S` apart."""
     parts = [part for part in parts if len(part.times_s)]
@@ -185,15 +189,17 @@ def joined(parts: Sequence[Sampled]) -> Sampled:
         after.times_s[:1] for before, after in pairwise(parts) if after.times_s[0] - before.times_s[-1] > FRESH_S
     ]
     times = np.concatenate([part.times_s for part in parts])
+    times.flags.writeable = False
     return Samples(times, np.concatenate([part.values for part in parts]), np.sort(np.concatenate(breaks)))
 
 
 def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
-    """Return a copy of the samples in [since_s, until_s)."""
+    """Return the samples in [since_s, until_s). They are copied, unless they cannot change."""
     first, last = np.searchsorted(samples.times_s, (since_s, until_s)).tolist()
     breaks = samples.breaks_s
     breaks = breaks[(breaks >= since_s) & (breaks < until_s)]
-    return Samples(samples.times_s[first:last].copy(), samples.values[first:last].copy(), breaks.copy())
+    times, values = samples.times_s[first:last], samples.values[first:last]
+    return Samples(times.copy(), values.copy(), breaks) if times.flags.writeable else Samples(times, values, breaks)
 
 
 def times_without_data(

@@ -317,6 +317,12 @@ class JournalReader:
         found = CheckpointRow(*check_types(tuple[int, int, int, int, int, bytes, bytes], row))
         return replace(found, samples=inflate(found.samples))
 
+    def checkpoints_around(self, run: int, since_ns: int, until_ns: int) -> tuple[list[int], bool]:
+        """Return the checkpoints of a run in a time range and one on either side, and whether there is one after it."""
+        rows = select_integers(self._connection, "SELECT seq, at_ns FROM checkpoint WHERE run = ? ORDER BY seq", 2, run)
+        first, last = (sum(at_ns < edge_ns for _seq, at_ns in rows) for edge_ns in (since_ns, until_ns))
+        return [seq for seq, _at_ns in rows[max(0, first - 1) : last + 1]], last < len(rows)
+
     def samples(self, run: int, until_seq: int, limit: int) -> list[SampleRow]:
         """Return the samples of the last checkpoints of a run until `until_seq`, at most `limit`, oldest first."""
         rows = self._connection.execute(

@@ -4,7 +4,7 @@ The state is that of the nearest checkpoint before that time, with the observati
 In a run of another version, the events and incidents stay those that were recorded.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -13,8 +13,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, with_repair
+from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS
 from helios_desktop.core.cluster.history.event_log import (
     AROUND_NS,
     MAX_EXAMINED,
@@ -23,9 +24,16 @@ from helios_desktop.core.cluster.history.event_log import (
     RelatedEvent,
     most_related,
 )
-from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series, with_leading_gap
+from helios_desktop.core.cluster.history.series import (
+    SamplesError,
+    SeriesStore,
+    Versions,
+    restore_series,
+    versions,
+    with_leading_gap,
+)
 from helios_desktop.core.cluster.projection import ClusterProjection, StoredEvents, blank_projection, fold_as_recorded
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.observation import Observation
@@ -43,11 +51,15 @@ class EmptyError(Exception):
 
 @dataclass(frozen=True)
 class ReplayPosition:
-    """A position in a recording: the projection after observation `seq` of the run `run`."""
+    """A position in a recording: the projection after observation `seq` of the run `run`.
+
+    stored: the versions of the series at the last checkpoint
+    """
 
     projection: ClusterProjection
     seq: int
     run: RunRow
+    stored: Versions
 
 
 ReplayStep = tuple[int, Observation, StoredEvents]
@@ -78,10 +90,11 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
             state, EventLog(start=row.next_event), _restore_series(reader, row), is_restored=True
         )
         position = row.seq
+    stored_versions = versions(projection.series)
     for number, observation, stored in replay_steps(reader, run, position, max(seq, run.first_seq)):
         projection.apply(observation, stored)
         position = number
-    return ReplayPosition(projection, position, run)
+    return ReplayPosition(projection, position, run, stored_versions)
 
 
 def can_continue(reader: JournalReader, position: ReplayPosition, seq: int, until_ns: int) -> bool:
@@ -112,6 +125,30 @@ def state_at(
     for _number, observation, stored in replay_steps(reader, run, position, seq):
         state, _events = with_repair(partial(fold_as_recorded, observation=observation, stored=stored), state)
     return state
+
+
+def all_roles(
+    reader: JournalReader, run: RunRow, first_ns: int, end: ClusterState
+) -> Mapping[str, tuple[RoleSpan, ...]]:
+    """Return the roles of each node from `first_ns` on. A state has only the last ones, which can be those of an hour.
+
+    A partitioned node starts elections all the time, and each one is a new term.
+    """
+    found = dict(end.role_spans)
+    while True:
+        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
+        since_ns = max(firsts_ns, default=0)
+        row = reader.checkpoint(reader.seq_at(since_ns)) if since_ns > first_ns else None
+        if row is None or row.run != run.id:
+            return found
+        try:
+            earlier = restore(row.state).role_spans
+        except CheckpointError:
+            return found
+        for node, spans in found.items():
+            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
+        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
+            return found
 
 
 def run_ends(reader: JournalReader, runs: Iterable[RunRow]) -> Iterator[ClusterState]:

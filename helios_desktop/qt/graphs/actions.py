@@ -9,15 +9,13 @@ from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QP
 from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
-from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.graphs.definitions import latency_order
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,
     date_time_text,
-    moment,
-    plain_numbers,
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -25,6 +23,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
+from helios_desktop.qt.event_rows import Priority, Worker
 from helios_desktop.qt.graphs.graph_list import toggle_in_view
 from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -180,15 +179,19 @@ class GraphActions:
             menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
-        menu.addAction("Save as CSV…", lambda: self._ask_path("csv", self._table_text(graph, ",").encode("utf-8-sig")))
+        menu.addAction("Save as CSV…", partial(self._save_table, graph))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
+
+    def _save_table(self, graph: GraphRow) -> None:
+        make = self._table(graph, ",")
+        self._ask_path("csv", lambda: make().encode("utf-8-sig"))
 
     def _save_picture(self, graph: GraphRow) -> None:
         buffer = QBuffer()
         QPixmap.fromImage(self._picture(graph)).save(buffer, "PNG")
-        self._ask_path("png", bytes(buffer.data().data()))
+        self._ask_path("png", partial(bytes, buffer.data().data()))
 
-    def _ask_path(self, suffix: str, content: bytes) -> None:
+    def _ask_path(self, suffix: str, content: Callable[[], bytes]) -> None:
         dialog = QFileDialog(self._panel, "Save graph", f"graph.{suffix}", f"{suffix.upper()} (*.{suffix})")
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
@@ -196,12 +199,30 @@ class GraphActions:
         dialog.fileSelected.connect(partial(self._write, content))
         dialog.open()
 
-    def _write(self, content: bytes, path: str) -> None:
-        try:
-            write_atomically(Path(path), content)
-        except OSError as error:
-            text = str(write_error(Path(path), error))
-            QMessageBox(QMessageBox.Icon.Warning, "Save graph", text, parent=self._panel).open()
+    def _write(self, content: Callable[[], bytes], name: str) -> None:
+        path = Path(name)
+
+        def write() -> str:
+            try:
+                write_atomically(path, content())
+            except OSError as error:
+                return str(write_error(path, error))
+            return ""
+
+        def tell(problem: str) -> None:
+            if problem:
+                QMessageBox(QMessageBox.Icon.Warning, "Save graph", problem, parent=self._panel).open()
+
+        self._in_thread(write, tell)
+
+    def _in_thread(self, make: Callable[[], str], use: Callable[[str], None]) -> None:
+        worker = Worker(lambda _error: None, lambda: None)  # it reads no recording
+
+        def finish(text: str) -> None:
+            worker.close()
+            use(text)
+
+        worker.run(Priority.ROWS, make, finish)
 
     # Which graphs
 
@@ -254,19 +275,13 @@ class GraphActions:
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
-        copy_to_clipboard(self._table_text(graph, "\t"))
+        self._in_thread(self._table(graph, "\t"), copy_to_clipboard)
 
-    def _table_text(self, graph: GraphRow, separator: str) -> str:
+    def _table(self, graph: GraphRow, separator: str) -> Callable[[], str]:
         times, title = clock_style(self._panel.view.times), graph.definition.full_title
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
-        table = table_of((at_s, f"{title} {name}{unit}", repr(value)) for at_s, name, value in graph.values())
-        lines = [table_line(map(plain_numbers, ("Time", *table.columns)), separator)]
-        for at_s, texts in table.rows:
-            # Each row has its offset, because the clocks can change within the range.
-            at = moment(round(at_s * NS), times).isoformat(" ", "milliseconds")
-            values = (float(text) if text else "" for text in texts)
-            lines.append(table_line((at, *values), separator))
-        return "".join(lines)
+        columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
+        return partial(graph_table, columns, times, separator)
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""

@@ -28,6 +28,7 @@ from helios_desktop.core.graphs.definitions import (
 )
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
 from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.model.formatting import count_days, point_text
@@ -37,7 +38,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.history import History, start_of
+from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend, Look, Marker, paint_outages, spread
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
@@ -279,6 +280,11 @@ class GraphCanvas(QWidget):
     def known_s(self) -> Span:
         """From the first data to the present, in seconds since the epoch."""
         return self._first_s(), self.view.now_ns / NS
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether the visible range is still being read, or is not drawn yet."""
+        return self._history.is_loading or self._is_stale
 
     def close_files(self) -> None:
         """Close the recording."""

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import role_spans
 from helios_desktop.core.cluster.rules import procedures
-from helios_desktop.core.export import report_reading
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
@@ -20,6 +19,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings import state_at
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
@@ -92,7 +92,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
 @pytest.mark.slow
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
-    for module in (role_spans, report_reading):
+    for module in (role_spans, state_at):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
     scene = three_live()
     play_seconds(scene, 60, "node3")

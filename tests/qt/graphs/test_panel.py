@@ -316,17 +316,16 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
     show(view, live.monitor)
     menu = actions.menu(graph(panel))
     with (
-        mock.patch.object(GraphRow, "values", return_value=[(1.0, "node2", 2.0)]),
         mock.patch.object(type(graph(panel).definition), "full_title", "\N{MINUS SIGN}1+ü"),
         mock.patch.object(actions, "_ask_path") as save,
     ):
         user.choose_in(menu, "Save as CSV…")
-    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü node2 (ms)"
+    assert save.call_args.args[1]().decode().startswith("\ufeffTime,'-1+ü node2 (ms),")
 
 
 @pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
 def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, tmp_path: Path, label: str
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, tmp_path: Path, label: str, qtbot: QtBot
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
@@ -337,19 +336,20 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         user.pick_file(dialog, path)
+        qtbot.waitUntil(lambda: bool(panel.findChildren(QMessageBox)))
     (box,) = panel.findChildren(QMessageBox)
     assert "the disk is full" in box.text()
     assert path.read_text() == "precious"
     box.close()
-    dialog.close()
 
 
 def test_graph_is_copied_as_data_and_as_picture(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, qtbot: QtBot
 ) -> None:
     run(live, 10)
     show(view, live.monitor)
-    actions.copy_data(graph(panel))
+    with qtbot.waitSignal(QGuiApplication.clipboard().dataChanged):
+        actions.copy_data(graph(panel))
     lines = QGuiApplication.clipboard().text().splitlines()
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
@@ -431,6 +431,29 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await until(lambda: history.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     history.close()
     await replay.close()
+
+
+async def test_live_graphs_have_all_samples_of_yesterday(panel: GraphsPanel, tmp_path: Path, until: Until) -> None:
+    yesterday = await begin(tmp_path / "journal")
+    yesterday.go_live()
+    for seconds, p99_ms in (20, 4.0), (1, 900.0), (20, 4.0):
+        run(yesterday, seconds, p99_ms)
+    await yesterday.monitor.close_recording()
+    today = await begin(tmp_path / "journal", START_S + 86_400)
+    today.go_live()
+    run(today, 10)
+    await written(today, until)
+    show(panel.view, today.monitor)
+    for until_s, count_of_samples in (START_S + 60, 41), (today.now_s, 51):
+        panel.range.select(START_S, until_s)
+        await until(lambda: bool(graph(panel).lines))
+        await until(lambda: not drawn(panel).is_loading)
+        values = graph(panel).lines[0].visible.values
+        assert (len(values), values.max()) == (count_of_samples, 900)
+        panel.point((START_S + 21) * NS)
+        assert max(graph(panel).current.values()) == 900
+    panel.close_files()
+    await today.monitor.close_recording()
 
 
 async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_first(
@@ -557,12 +580,13 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
 
 
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
-def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
+def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes, qtbot: QtBot) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
     (dialog,) = panel.findChildren(QFileDialog)
     user.pick_file(dialog, tmp_path / "saved.out")
+    qtbot.waitUntil((tmp_path / "saved.out").exists)
     assert (tmp_path / "saved.out").read_bytes().startswith(start)
 
 

@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import (
     EMPTY,
-    downsampled,
     growth,
     joined,
     part_of,
@@ -31,7 +31,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.actions import table_of
-from helios_desktop.qt.graphs.history import start_of
 
 
 def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:
@@ -223,13 +222,3 @@ def test_series_start_no_later_than_the_observation_of_their_first_sample() -> N
         series.append(at_ns / NS, 1.0, origin="", is_after_gap=False)
         book.put(SeriesKey("term", "", "value"), series)
         assert at_ns - 1_000 < start_of(book, 0) <= at_ns
-
-
-def test_peak_of_a_counter_survives_downsampling() -> None:
-    values = [float(second % 9_000 + 900 * (7_001 < second < 9_000)) for second in range(14_000)]
-    counter = series(values, gap_before=frozenset({333}))
-    few = downsampled(counter, 0, 20_000, 100, is_counter=True)
-    assert len(few.values) < 400
-    rates = growth(few)
-    assert [rates.values.min(), rates.values.max(), len(rates.breaks_s)] == [1, 901, 2]
-    assert few.values[-1] == values[-1]

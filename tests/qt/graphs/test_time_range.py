@@ -4,17 +4,20 @@ import time
 from collections.abc import Iterator
 from unittest import mock
 
+import numpy as np
 import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt, QTimer
-from PySide6.QtGui import QGuiApplication, QWheelEvent
+from PySide6.QtGui import QWheelEvent
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title, time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.graphs.actions import GraphActions
@@ -209,11 +212,9 @@ def test_narrow_axis_has_several_times(panel: GraphsPanel, live: Story, span_s: 
 
 @sets_time_zone
 @pytest.mark.usefixtures("berlin")
-def test_copied_times_keep_their_offsets_when_summer_time_ends(panel: GraphsPanel, actions: GraphActions) -> None:
-    panel.view.set_appearance(DARK, TimeStyle.LOCAL)
-    with mock.patch.object(GraphRow, "values", return_value=[(1_698_539_400, "a", 1), (1_698_543_000, "a", 1)]):
-        actions.copy_data(graph(panel))
-    assert QGuiApplication.clipboard().text().splitlines()[1:] == [
+def test_copied_times_keep_their_offsets_when_summer_time_ends() -> None:
+    samples = Samples(np.array([1_698_539_400.0, 1_698_543_000.0]), np.ones(2), np.empty(0))
+    assert graph_table({"a": samples}, TimeStyle.LOCAL, "\t").splitlines()[1:] == [
         f"2023-10-29 02:30:00.000+0{hours}:00\t1.0" for hours in (2, 1)
     ]
 

@@ -157,6 +157,25 @@ class SeriesTail(Struct, frozen=True, gc=False):
         breaks = sorted({first_s, *self.breaks_s})
         return SeriesTail(self.times, self.values, breaks, self.period_s, self.origin)
 
+    def extremes(self) -> "SeriesTail":
+        """Return only the lowest and the highest sample. Raises ValueError or IndexError if it is not valid."""
+        times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
+        kept = sorted({values.argmin(), values.argmax()})
+        return replace(self, times=times[kept].tobytes(), values=values[kept].tobytes())
+
+
+def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array, list[float]]:
+    """Return times, values and breaks of successive tails; with a `limit`, of only so many samples at their end.
+
+    Raises ValueError if there is no sample, or if a value or the order of the times is not valid.
+    """
+    times = np.frombuffer(b"".join([tail.times for tail in tails]), _STORED_DTYPE)[-limit:]
+    values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-limit:]
+    is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
+    if not 0 < len(times) == len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
+        raise ValueError("samples are invalid or not in order")
+    return times, values, [break_s for tail in tails for break_s in tail.breaks_s]
+
 
 class Series:
     """The latest `CAPACITY` samples, oldest first. Times never fall, and every value is a finite number.
@@ -199,6 +218,11 @@ class Series:
         return self._count
 
     @property
+    def is_full(self) -> bool:
+        """Whether older samples may have been dropped."""
+        return self._count >= self._limit
+
+    @property
     def times_s(self) -> Array:
         """Seconds since the Unix epoch."""
         return np.frombuffer(self._times)[self._start : self._start + self._count]
@@ -234,16 +258,12 @@ class Series:
         Raises ValueError if a value or the order of the times is not valid.
         """
         series = cls()
-        times = np.frombuffer(b"".join([tail.times for tail in tails]), _STORED_DTYPE)[-CAPACITY:]
-        values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-CAPACITY:]
-        is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
-        if len(times) != len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
-            raise ValueError("samples are invalid or not in order")
+        times, values, breaks_s = arrays_of(tails, CAPACITY)
+        series._breaks_s = [break_s for break_s in breaks_s if break_s > times[0]]
         while series._capacity < len(times):
             series._resize(2 * series._capacity)
         series._write(times, values)
         series._count = series.version = len(times)
-        series._breaks_s = [break_s for tail in tails for break_s in tail.breaks_s if break_s > times[0]]
         series.last_s = float(times[-1])
         series._period_s, series._origin = tails[-1].period_s, tails[-1].origin
         return series
@@ -681,15 +701,24 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
     return _encode(sorted(longest.items(), key=lambda item: item[0]))
 
 
+def decode_samples(samples: bytes, *, is_after_gap: bool = False, only_extremes: bool = False) -> _Samples:
+    """Return the samples of a checkpoint. Raises `SamplesError`.
+
+    is_after_gap: no line connects them to earlier samples
+    """
+    try:
+        tails = [(key, tail.with_leading_gap() if is_after_gap else tail) for key, tail in _decode(samples)]
+        return [(key, tail.extremes()) for key, tail in tails] if only_extremes else tails
+    except (msgspec.MsgspecError, ValueError, IndexError) as error:
+        raise SamplesError(str(error)) from None
+
+
 def with_leading_gap(samples: bytes) -> bytes:
     """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
 
     Raises `SamplesError`.
     """
-    try:
-        return _encode([(key, tail.with_leading_gap()) for key, tail in _decode(samples)])
-    except (msgspec.MsgspecError, ValueError, IndexError) as error:
-        raise SamplesError(str(error)) from None
+    return _encode(decode_samples(samples, is_after_gap=True))
 
 
 def restore_series(samples: Iterable[bytes]) -> SeriesStore:

@@ -10,6 +10,8 @@ TREND_S: Final = 30.0
 """The period that the trend of a lag is computed from: six status messages."""
 _MIN_TREND_SAMPLES: Final = 3
 _MIN_GAP_S: Final = 5.0
+_STEPS: Final = 10_000
+"""The latest steps that show how often samples come."""
 
 
 def catch_up_s(lag: Sampled, at_s: float) -> float | None:
@@ -48,4 +50,4 @@ def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
     if not len(steps_s):
         return 0.0
     within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
-    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s)))].max(initial=0.0))
+    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s[-_STEPS:])))].max(initial=0.0))

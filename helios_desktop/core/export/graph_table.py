@@ -1,0 +1,30 @@
+"""The samples of a graph as text for a spreadsheet."""
+
+import math
+from collections.abc import Mapping
+
+import numpy as np
+
+from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.model.formatting import TimeStyle, moment, plain_numbers
+from helios_desktop.core.model.timestamps import NS
+
+
+def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str) -> str:
+    """Return a heading and a line per time. Of two samples of a column at the same time, it has the higher one.
+
+    A week takes seconds, so call it in a thread.
+    """
+    times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
+    table = np.full((len(columns), len(times_s)), np.nan)
+    for column, samples in zip(table, columns.values(), strict=True):
+        np.fmax.at(column, np.searchsorted(times_s, samples.times_s), samples.values)
+    lines = [table_line(map(plain_numbers, ("Time", *columns)), separator)]
+    for at_s, row in zip(times_s.tolist(), table.T, strict=True):
+        check_cancelled()
+        # Each row has its offset, because the clocks can change within the range.
+        at = moment(round(at_s * NS), times).isoformat(" ", "milliseconds")
+        lines.append(table_line((at, *("" if math.isnan(value) else value for value in row.tolist())), separator))
+    return "".join(lines)

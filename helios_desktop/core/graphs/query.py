@@ -1,0 +1,156 @@
+"""The one query for the samples of a time range: from a recording, and from the memory of a monitor or a replay."""
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final, NamedTuple
+
+import numpy as np
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.history.series import (
+    SamplesError,
+    SeriesKey,
+    SeriesStore,
+    SeriesTail,
+    arrays_of,
+    decode_samples,
+    new_samples,
+)
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow, SampleRow
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.state_at import all_roles, position_at, state_at
+
+MAX_BYTES: Final = 256 * 1024 * 1024
+"""For one query: about two weeks of three etcd members. Of older checkpoints, only the extremes are kept."""
+_CHECKPOINTS_AT_ONCE: Final = 20
+_MAX_INCIDENTS: Final = 2_000
+_INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
+
+
+def start_of(series: SeriesStore, default_ns: int) -> int:
+    """Return since when these series are complete. They keep only their latest samples."""
+    found = [line for _key, line in series.items() if len(line)]
+    full = [float(line.times_s[0]) for line in found if line.is_full]
+    first_s = max(full) if full else min((float(line.times_s[0]) for line in found), default=math.inf)
+    # A float of this size is up to 0.1 µs off. The observation of the first sample must not count as an earlier one.
+    return default_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
+
+
+def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Period:
+    """Return what a monitor or a replay knows without its file."""
+    state, log = source.state, source.log
+    # The state has the latest version of each open incident.
+    latest = {incident.key: incident for incident in state.open_incidents}
+    incidents = tuple(
+        mark._replace(incident=latest.get(mark.incident.key, mark.incident))
+        for mark in _incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
+    )
+    return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
+
+
+def combined(recorded: Sequence[Period], memory: Period, *, is_replay: bool) -> list[Period]:
+    """Return periods that do not overlap, oldest first. Where the clock was set back, the later run counts.
+
+    is_replay: what was recorded after the end of `memory` is known too
+    """
+    now_ns = memory.until_ns
+    later = [period for period in recorded if is_replay and period.until_ns > now_ns]
+    has_now = any(period.since_ns <= now_ns for period in later)
+    found: list[Period] = []
+    for period in reversed(recorded if has_now else [*recorded, memory, *later]):
+        until_ns = min(period.until_ns, found[0].since_ns if found else LAST)
+        if period.since_ns < until_ns:
+            found.insert(0, period._replace(until_ns=until_ns))
+    return found
+
+
+class RecordedRun(NamedTuple):
+    """The part of a run that is in a time range.
+
+    state:  at `until_ns`, or a little later
+    blocks: each reads some samples, oldest first. Together they have all in the range, and some on either side
+    """
+
+    run: RunRow
+    since_ns: int
+    until_ns: int
+    state: ClusterState
+    blocks: Sequence[Callable[[], Sequence[SampleRow]]]
+
+
+def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterator[RecordedRun]:
+    """Yield the runs in [since_ns, until_ns), oldest first. Raises as `JournalReader` does."""
+    runs = reader.runs()
+    for run, end in zip(runs, [*(later.first_seq for later in runs[1:]), LAST], strict=False):
+        of_run = "first_seq >= ? AND first_seq < ?", run.first_seq, end
+        with reader.snapshot():
+            oldest, newest = reader.first_chunk(*of_run), reader.last_chunk(*of_run)
+            if oldest is None or newest is None or oldest.first_ns >= until_ns or newest.last_ns < since_ns:
+                continue
+            span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
+            seqs, has_end = reader.checkpoints_around(run.id, *span_ns)
+        groups = (seqs[at : at + _CHECKPOINTS_AT_ONCE] for at in range(0, len(seqs), _CHECKPOINTS_AT_ONCE))
+        blocks = [partial(reader.samples, run.id, group[-1], len(group)) for group in groups]
+        if has_end:
+            yield RecordedRun(run, *span_ns, state_at(reader, run, seqs[-1]), blocks)
+        else:
+            last = position_at(reader, newest.last_seq)
+            rest = SampleRow(new_samples(last.projection.series, last.stored), is_after_hole=False)
+            yield RecordedRun(run, *span_ns, last.projection.state, [*blocks, [rest].copy])
+
+
+def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Period]:
+    """Return a period with all samples for each of the `recorded_runs`."""
+    periods: list[Period] = []
+    room = MAX_BYTES
+    for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
+        series = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
+        room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
+        within = replace(_INCIDENTS, since_ns=first_ns, until_ns=end_ns)
+        events = ((number, reader.event(number)) for number in reversed(latest_events(reader, within, _MAX_INCIDENTS)))
+        with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
+        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _incidents_of(events)))
+    return periods
+
+
+def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> dict[SeriesKey, Samples]:
+    """Return the series in successive checkpoints, which are given newest first. What is damaged is left out.
+
+    room: after so many bytes, only the extremes of each checkpoint are kept
+    """
+    tails: dict[SeriesKey, list[SeriesTail]] = {}
+    for row in rows:
+        check_cancelled()
+        room -= len(row.samples)
+        with suppress(SamplesError):
+            for key, tail in decode_samples(row.samples, is_after_gap=row.is_after_hole, only_extremes=room < 0):
+                tails.setdefault(key, []).append(tail)
+    series: dict[SeriesKey, Samples] = {}
+    for key in sorted(tails):
+        check_cancelled()
+        with suppress(ValueError):
+            times_s, values, breaks_s = arrays_of(tails.pop(key)[::-1])
+            series[key] = Samples(times_s, values, np.array(breaks_s))
+    return series
+
+
+def _incidents_of(events: Iterable[tuple[int, Event | None]]) -> tuple[IncidentMark, ...]:
+    """Return the incidents that these numbered events report, each in its last known form."""
+    found: dict[tuple[str, int], IncidentMark] = {}
+    for number, event in events:
+        if event is not None and isinstance(event.body, Incident):
+            key = event.body.key
+            found[key] = IncidentMark(event.body, found[key].number if key in found else number)
+    return tuple(found.values())

@@ -1,0 +1,149 @@
+"""The query for samples: what a graph shows of any recording, range and position of a replay."""
+
+import asyncio
+import tempfile
+from collections.abc import Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+from unittest import mock
+
+import numpy as np
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.history.series import SeriesKey, Versions, new_samples, versions
+from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.graph_table import graph_table
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_graphs import Curves
+from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.graphs import query
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.query import combined, period_in_memory, read_periods, start_of
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.writer import Checkpoint, Writer
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation
+from helios_desktop.core.recordings import state_at
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.sources.net.credentials import Credentials
+from tests.core.export.story import ABOUT, NS, OBSERVER, START_NS, status
+
+RATE: Final = SeriesKey("commit_rate", "", "value")
+PERIOD_S: Final = 5
+RUN_EVERY_S: Final = 400
+STATUSES_PER_CHECKPOINT: Final = 4
+
+
+def record(path: Path, runs: Sequence[Sequence[int]]) -> dict[int, float]:
+    """Record runs with these commits per second, one per status. Return them by their second."""
+    rates: dict[int, float] = {}
+    with closing(open_journal(path)) as connection:
+        writer = Writer(connection)
+        for number, run in enumerate(runs):
+            begin_s, commit = number * RUN_EVERY_S, 10
+            begin_ns = START_NS + begin_s * NS
+            stored: Versions = {}
+            known = blank_projection(begin_ns, writer.last_event + 1)
+            writer.begin_run(begin_ns, known.log.end, "1.2.3", FOLD_VERSION)
+            writer.describe(ABOUT)
+            writer.write([known.apply(connection_observation(OBSERVER, 1, begin_ns, ConnectionChange(Phase.LIVE)))])
+            for count, rate in enumerate((0, *run), 1):
+                commit += rate * PERIOD_S
+                writer.write([known.apply(status(begin_s + count * PERIOD_S, commit=commit))])
+                rates |= {begin_s + count * PERIOD_S: rate} if count > 1 else {}
+                if count % STATUSES_PER_CHECKPOINT == 0:
+                    samples, stored = new_samples(known.series, stored), versions(known.series)
+                    state = known.state
+                    writer.write([Checkpoint(state.now_ns, known.log.end, FOLD_VERSION, store(state), samples)])
+    return rates
+
+
+def graph_of(periods: Sequence[Period], scale: TimeScale, now_ns: int) -> GraphRow:
+    graph = GraphRow(next(shown for shown in standard_graphs() if shown.key == COMMIT_RATE))
+    studied = scale.since_ns / NS, scale.until_ns / NS
+    graph.update(VisibleData(periods, scale, now_ns, periods[-1].state, studied=studied))
+    return graph
+
+
+async def shown(path: Path, scale: TimeScale, at_ns: int, *, is_replay: bool) -> GraphRow:
+    """Return the graph of a source whose memory has only the last samples before `at_ns`."""
+    with mock.patch.object(state_at, "SAMPLED_CHECKPOINTS", 1):
+        source = await open_replay(path, ClusterConfig("Test", (), Credentials()), at_ns)
+    await source.close()
+    with JournalReader(path) as reader:
+        recorded = read_periods(reader, scale.since_ns, scale.until_ns + NS)
+    now_ns = source.now_ns()
+    memory = period_in_memory(source, start_of(source.series, now_ns), now_ns)
+    return graph_of(combined(recorded, memory, is_replay=is_replay), scale, now_ns)
+
+
+@pytest.mark.slow
+@settings(max_examples=40, deadline=None)
+@given(
+    runs=st.lists(st.lists(st.integers(0, 900), min_size=1, max_size=60), min_size=1, max_size=3),
+    since_s=st.integers(-20, 900),
+    length_s=st.integers(1, 1_300),
+    replay_s=st.none() | st.integers(0, 1_200),
+    width_px=st.integers(3, 200),
+)
+@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=100, length_s=100, replay_s=1_200, width_px=4)
+@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=0, length_s=500, replay_s=20, width_px=200)
+@example(runs=[[1] * 30, [1] * 9 + [900]], since_s=0, length_s=500, replay_s=None, width_px=10)
+def test_line_pointer_table_and_report_have_the_samples(
+    runs: list[list[int]], since_s: int, length_s: int, replay_s: int | None, width_px: int
+) -> None:
+    scale = TimeScale(START_NS + since_s * NS, START_NS + (since_s + length_s) * NS, width_px)
+    curves = Curves((scale.since_ns, scale.until_ns + NS), [COMMIT_RATE])
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "journal")
+        rates = [rate for at_s, rate in record(path, runs).items() if since_s <= at_s <= since_s + length_s]
+        at_ns = START_NS + (9_999 if replay_s is None else replay_s) * NS
+        graph = asyncio.run(shown(path, scale, at_ns, is_replay=replay_s is not None))
+        job = Job(lambda _done: None, lambda: False)
+        with read_range(path, *curves.span, job) as recorded:
+            recorded.fill([curves], job)
+    table = graph_table({line.line.name: line.visible for line in graph.lines}, TimeStyle.UTC, ",")
+    assert [float(row.split(",")[1]) for row in table.splitlines()[1:]] == rates
+    if not rates:
+        return
+    ((line,), ((_definition, ((_line, curve),)),)) = graph.lines, curves.graphs(graph.data.state)
+    x, y, joins = line.points
+    assert y[(x >= scale.since_ns / NS) & (x <= scale.until_ns / NS)].max() == max(rates)
+    assert line.visible.values.max() == curve.high.max() == max(rates)
+    assert curve.samples == len(rates)
+    pointed = []
+    for at_ns in np.linspace(0, scale.span_ns, 2 * width_px + 1).astype(int) + scale.since_ns:
+        graph.read(int(at_ns))
+        is_on_line = (joins[:-1] & (x[:-1] <= at_ns / NS) & (at_ns / NS <= x[1:])).any()
+        assert graph.current or not is_on_line
+        pointed += graph.current.values()
+    assert min(pointed) <= min(rates), "of the rates in one pixel, the pointer has the worst"
+
+
+def test_pointer_finds_nothing_between_two_runs(tmp_path: Path) -> None:
+    record(tmp_path / "journal", [[1] * 9, [2] * 9])
+    scale = TimeScale(START_NS, START_NS + 500 * NS, 100)
+    graph = asyncio.run(shown(tmp_path / "journal", scale, scale.until_ns, is_replay=True))
+    graph.read(START_NS + 200 * NS)
+    assert graph.lines
+    assert not graph.current
+
+
+def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    record(tmp_path / "journal", [[5, 6, 7] * 5 + [900] + [5, 6, 7] * 15])
+    monkeypatch.setattr(query, "MAX_BYTES", 0)
+    with JournalReader(tmp_path / "journal") as reader:
+        (period,) = read_periods(reader, START_NS, START_NS + 500 * NS)
+    rates = period.series.get(RATE)
+    assert rates is not None
+    assert len(rates.values) < 35
+    assert (rates.values.min(), rates.values.max()) == (5, 900)
