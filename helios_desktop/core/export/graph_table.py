@@ -26,5 +26,7 @@ def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str
         check_cancelled()
         # Each row has its offset, because the clocks can change within the range.
         at = moment(round(at_s * NS), times).isoformat(" ", "milliseconds")
-        lines.append(table_line((at, *("" if math.isnan(value) else value for value in row.tolist())), separator))
+        lines.append(
+            separator.join((at, *("" if math.isnan(value) else repr(value) for value in row.tolist()))) + "\r\n"
+        )
     return "".join(lines)
