@@ -17,6 +17,7 @@ from helios_desktop.core.cluster.history.series import (
     arrays_of,
     decode_samples,
     new_samples,
+    versions,
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.periods import IncidentMark, Period
@@ -30,13 +31,14 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.state_at import all_roles, position_at, state_at
+from helios_desktop.core.recordings.state_at import ReplayPosition, all_roles, position_at, state_at
 
 MAX_BYTES: Final = 256 * 1024 * 1024
 """For one query: about two weeks of three etcd members. Of older checkpoints, only the extremes are kept."""
 _CHECKPOINTS_AT_ONCE: Final = 20
 _MAX_INCIDENTS: Final = 2_000
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
+_Block = Callable[[], Sequence[SampleRow]]
 
 
 def start_of(series: SeriesStore, default_ns: int) -> int:
@@ -87,7 +89,7 @@ class RecordedRun(NamedTuple):
     since_ns: int
     until_ns: int
     state: ClusterState
-    blocks: Sequence[Callable[[], Sequence[SampleRow]]]
+    blocks: Sequence[_Block]
 
 
 def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterator[RecordedRun]:
@@ -102,13 +104,22 @@ def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterat
             span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
             seqs, has_end = reader.checkpoints_around(run.id, *span_ns)
         groups = (seqs[at : at + _CHECKPOINTS_AT_ONCE] for at in range(0, len(seqs), _CHECKPOINTS_AT_ONCE))
-        blocks = [partial(reader.samples, run.id, group[-1], len(group)) for group in groups]
+        blocks: list[_Block] = [partial(reader.samples, run.id, group[-1], len(group)) for group in groups]
         if has_end:
             yield RecordedRun(run, *span_ns, state_at(reader, run, seqs[-1]), blocks)
         else:
-            last = position_at(reader, newest.last_seq)
-            rest = SampleRow(new_samples(last.projection.series, last.stored), is_after_hole=False)
-            yield RecordedRun(run, *span_ns, last.projection.state, [*blocks, [rest].copy])
+            last = position_at(reader, newest.last_seq, _CHECKPOINTS_AT_ONCE)
+            yield RecordedRun(run, *span_ns, last.projection.state, [*blocks, partial(_unstored, last)])
+
+
+def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
+    """Return the samples after the last checkpoint. A series that the last ones lack begins after a gap."""
+    series, stored = position.projection.series, position.stored
+    latest = versions(series)
+    return (
+        SampleRow(new_samples(series, {**latest, **stored}), is_after_hole=False),
+        SampleRow(new_samples(series, {key: latest[key] for key in stored}), is_after_hole=True),
+    )
 
 
 def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Period]:

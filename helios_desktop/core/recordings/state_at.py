@@ -72,10 +72,11 @@ def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> 
     return ((seq, observation, None) for seq, observation in reader.observations(after, until))
 
 
-def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
+def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> ReplayPosition:
     """Return the position after observation `seq`, or after the first one if `seq` is before it.
 
     This folds the observations since the last checkpoint. Raises `EmptyError` and `sqlite3.Error`.
+    checkpoints: how many the series are restored from; by default, enough to fill them
     """
     runs = reader.runs()
     if not runs:
@@ -86,9 +87,8 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
         projection, position = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
     else:
         state, row = restored
-        projection = ClusterProjection(
-            state, EventLog(start=row.next_event), _restore_series(reader, row), is_restored=True
-        )
+        series = _restore_series(reader, row, checkpoints or SAMPLED_CHECKPOINTS)
+        projection = ClusterProjection(state, EventLog(start=row.next_event), series, is_restored=True)
         position = row.seq
     stored_versions = versions(projection.series)
     for number, observation, stored in replay_steps(reader, run, position, max(seq, run.first_seq)):
@@ -200,9 +200,9 @@ def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[Cl
     return None  # the observations are still there
 
 
-def _restore_series(reader: JournalReader, checkpoint: CheckpointRow) -> SeriesStore:
+def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int) -> SeriesStore:
     try:
-        rows = reader.samples(checkpoint.run, checkpoint.seq, SAMPLED_CHECKPOINTS)
+        rows = reader.samples(checkpoint.run, checkpoint.seq, count)
         return restore_series(with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in rows)
     except SamplesError:
         return SeriesStore()

@@ -120,7 +120,7 @@ def test_line_pointer_table_and_report_have_the_samples(
     assert y[(x >= scale.since_ns / NS) & (x <= scale.until_ns / NS)].max() == max(rates)
     assert line.visible.values.max() == curve.high.max() == max(rates)
     assert curve.samples == len(rates)
-    pointed = []
+    pointed: list[float] = []
     for at_ns in np.linspace(0, scale.span_ns, 2 * width_px + 1).astype(int) + scale.since_ns:
         graph.read(int(at_ns))
         is_on_line = (joins[:-1] & (x[:-1] <= at_ns / NS) & (at_ns / NS <= x[1:])).any()
