@@ -67,7 +67,8 @@ def is_complete(window):
     if not arguments:
         return True
     timeline = window.panels.timeline
-    return window.panels.header.headline.text and (timeline.model.rowCount() or "--demo" in arguments)
+    has_title = window.panels.header.headline.text or window.view.is_past_incident
+    return has_title and (timeline.model.rowCount() or "--demo" in arguments)
 
 def opened(window):
     window.installEventFilter(painted)
