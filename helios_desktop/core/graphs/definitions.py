@@ -17,7 +17,6 @@ from helios_desktop.core.cluster.history.series import (
     Sampled,
     SeriesKey,
     SeriesKind,
-    Stat,
     is_heartbeat,
     range_rpcs,
 )
@@ -45,15 +44,22 @@ LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 TERM: Final = "term"
-MEDIAN_LATENCY: Final = "median_latency"
-OTHER_RPCS: Final = "other_rpcs"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 RPC_RANGE: Final = "latency:"
 """The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
-LATENCY_VARIANT: Final = "rpc:"
-"""The keys of the further statistics and kinds of RPC begin with this."""
+_APPEND_ENTRIES: Final = "append_entries"
+_BOTH: Final = "p50 and p99"
+_STATISTICS: Final = {
+    "p99": "99th percentile of the last 100 RPCs",
+    _BOTH: "Median (faint) and 99th percentile of the last 100 RPCs",
+    "p90": "90th percentile of the last 100 RPCs",
+    "p50": "Median of the last 100 RPCs",
+    "avg": "Average of the RPCs",
+    "min": "Minimum of the RPCs",
+    "max": "Maximum of the RPCs",
+}
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
 
@@ -64,6 +70,12 @@ class GraphLine(NamedTuple):
     name: str
     key: SeriesKey
     is_member: bool = True
+    is_faint: bool = False
+
+    @property
+    def member(self) -> str:
+        """The name without the statistic, which it has if the member has two lines."""
+        return self.key.name if self.key.kind == "peer" else self.name
 
 
 @dataclass(frozen=True)
@@ -112,6 +124,9 @@ class GraphDefinition:
     is_stepped: a value is valid until the next one
     high:       a higher value is drawn like a warning
     valid_s:    a longer time without a sample is one without data
+    is_low_bad: the lowest value of an incident is its extreme, and not the highest
+    is_estimate: the values come from the buckets of a histogram
+    is_listed:  the user can add it; otherwise only incidents show it
     """
 
     key: str
@@ -126,11 +141,9 @@ class GraphDefinition:
     is_stepped: bool = False
     high: float = math.inf
     valid_s: float = FRESH_S
-
-    @property
-    def is_low_bad(self) -> bool:
-        """Whether the lowest value of an incident is its extreme, and not the highest."""
-        return self.key == COMMIT_RATE or (self.key in GRAPHS and GRAPHS[self.key].is_low_bad)
+    is_low_bad: bool = False
+    is_estimate: bool = False
+    is_listed: bool = True
 
     @property
     def high_text(self) -> str:
@@ -148,8 +161,8 @@ class GraphDefinition:
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
 
     def value_text(self, value: float) -> str:
-        """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
-        return "≈" * (self.key in GRAPHS and GRAPHS[self.key].is_estimate) + self.quantity.text(value)
+        """Return a value with its unit, after `≈` if it is an estimate."""
+        return "≈" * self.is_estimate + self.quantity.text(value)
 
 
 def standard_graphs() -> list[GraphDefinition]:
@@ -160,28 +173,10 @@ def standard_graphs() -> list[GraphDefinition]:
         "in the last 30\N{NO-BREAK SPACE}s."
     )
     term = "Highest reported term. Each step is the start of an election."
-    messages = "Status messages per second on each connection, averaged over 10 seconds."
     round_trip = "Network round trip from the leader to each follower. etcd publishes an average twice per minute."
-    latency = GraphDefinition(
-        LATENCY,
-        "Latency p99",
-        LATENCIES,
-        partial(_latency_lines, "p99"),
-        "99th percentile of the last 100 RPCs from the leader to each follower.",
-        caption="RPCs from the leader to each follower",
-        highest="slowest follower",
-        topic=Topic.LATENCY,
-    )
+    latency = _percentile_graph("", "p99")
     return [
         latency,
-        replace(
-            latency,
-            key=MEDIAN_LATENCY,
-            title="Median latency",
-            lines=partial(_latency_lines, "p50"),
-            explanation="Median of the last 100 RPCs from the leader to each follower.",
-            high=SLOW_MS,
-        ),
         GraphDefinition(
             ROUND_TRIP,
             "Average round trip",
@@ -192,34 +187,74 @@ def standard_graphs() -> list[GraphDefinition]:
             highest=latency.highest,
             valid_s=ROUND_TRIP_VALID_S,
         ),
-        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, topic=Topic.STATUS),
+        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, topic=Topic.STATUS, is_low_bad=True),
         GraphDefinition(LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag, topic=Topic.STATUS, note=_catch_up_text),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True),
-        GraphDefinition("messages", "Messages received", RATES, partial(_by_observer, "messages", ""), messages),
-        GraphDefinition(
-            OTHER_RPCS,
-            "Other RPCs p99",
-            LATENCIES,
-            _other_rpc_lines,
-            "99th percentile of the RPCs for votes and snapshots, whenever one was sent.",
-            topic=Topic.LATENCY,
-            valid_s=math.inf,
-        ),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True, is_listed=False),
     ]
 
 
-def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState, rpc: str = "") -> list[GraphLine]:
-    """Return a line per follower; one for all of them if the gateway reports no more."""
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and _rpc_of(key) == rpc]
-    found = [key for key in found if key.observer == found[0].observer]
-    peers = [GraphLine(key.name, key) for key in found if key.kind == "peer"]
-    return peers or [GraphLine("followers", key, is_member=False) for key in found[:1]]
+def latency_choices(keys: Collection[SeriesKey]) -> dict[str, list[str]]:
+    """Return the statistics that these series have for each kind of RPC. The first of each is the default."""
+    found: dict[str, set[str]] = {}
+    for key in keys:
+        if key.kind in ("peer", "rpc"):
+            found.setdefault(_rpc_of(key), set()).add(key.stat)
+    choices = {
+        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats.issuperset(name.split(" and "))]
+        for rpc, stats in sorted(found.items())
+    }
+    for rpc, graph in zip(range_rpcs(keys), range_graphs(keys), strict=True):
+        names = [line.name for line in graph.lines(keys, ClusterState())]
+        choices.setdefault(rpc, [", ".join(names), *names])
+    return choices
 
 
-def _other_rpc_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _rpc_of(key)]
+def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
+    """Return the latency graph for one of the `latency_choices`."""
+    kind = "" if rpc == _APPEND_ENTRIES else rpc
+    whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
+    if whole is None or any(key.kind in ("peer", "rpc") and _rpc_of(key) == kind for key in keys):
+        return _percentile_graph(kind, statistic)
+
+    def lines(known: Collection[SeriesKey], state: ClusterState) -> Sequence[GraphLine]:
+        found = whole.lines(known, state)
+        return [line for line in found if line.name == statistic] or found
+
+    return replace(whole, key=LATENCY, title=whole.full_title, lines=lines)
+
+
+def _percentile_graph(rpc: str, statistic: str) -> GraphDefinition:
+    """`rpc` is "" for AppendEntries. The other kinds have a value only when one was sent."""
+    return GraphDefinition(
+        LATENCY,
+        f"{rpc or 'Latency'} {statistic}",
+        LATENCIES,
+        partial(_latency_lines, rpc, statistic.split(" and ")),
+        f"{_STATISTICS[statistic]} from the leader to each follower.",
+        caption="RPCs from the leader to each follower",
+        highest="slowest follower",
+        topic=Topic.LATENCY,
+        high=SLOW_MS if (rpc, statistic) == ("", "p50") else math.inf,
+        valid_s=math.inf if rpc else FRESH_S,
+    )
+
+
+def _latency_lines(
+    rpc: str, stats: Sequence[str], keys: Collection[SeriesKey], _state: ClusterState
+) -> list[GraphLine]:
+    """Return a line per follower and statistic; one for all followers if the gateway reports no more."""
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) == rpc]
     found = [key for key in found if key.observer == found[0].observer]
-    return [GraphLine(f"{key.name} {key.rpc}".strip(), key, is_member=False) for key in found]
+    peers = [key for key in found if key.kind == "peer"]
+    return [
+        GraphLine(
+            (key.name if peers else "followers") + f" {key.stat}" * (len(stats) > 1),
+            key,
+            is_member=bool(peers),
+            is_faint=key.stat != stats[-1],
+        )
+        for key in peers or found[: len(stats)]
+    ]
 
 
 def _rpc_of(key: SeriesKey) -> str:
@@ -246,34 +281,8 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the graphs for these series, without custom metrics and the variants of the latency."""
+    """Return the graphs for these series, without custom metrics."""
     return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
-
-
-def latency_variants(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return a graph per kind of RPC and statistic, except for the two that are standard graphs."""
-    found = {(_rpc_of(key), key.stat) for key in keys if key.kind in ("peer", "rpc")} - {("", "p99"), ("", "p50")}
-    return [
-        GraphDefinition(
-            f"{LATENCY_VARIANT}{rpc}:{stat}",
-            f"{rpc or 'Latency'} {stat}",
-            LATENCIES,
-            partial(_latency_lines, stat, rpc=rpc),
-            caption="RPCs from the leader to each follower",
-            highest="slowest follower",
-            topic=Topic.LATENCY,
-            valid_s=math.inf if rpc else FRESH_S,
-        )
-        for rpc, stat in sorted(found)
-    ]
-
-
-def latency_order(key: str) -> tuple[bool, str, int]:
-    """Return the sort key of a latency graph: by RPC, AppendEntries first, and then from minimum to maximum."""
-    variant = {LATENCY: ":p99", MEDIAN_LATENCY: ":p50"}.get(key, key.removeprefix(LATENCY_VARIANT))
-    rpc, _, stat = variant.rpartition(":")
-    stats = ("min", "avg", "p50", "p90", "p99", "max")
-    return (False, rpc, stats.index(stat)) if stat in stats else (True, "", 0)
 
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
@@ -287,6 +296,8 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             partial(_by_observer, "measured", graph.key),
             graph.explanation,
             high=graph.high,
+            is_low_bad=graph.is_low_bad,
+            is_estimate=graph.is_estimate,
         )
         for graph in GRAPHS.values()
         if graph.key in known

@@ -143,7 +143,7 @@ class GraphRow:
         keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
         self.off = [] if topic is None else visible_off_spans(data.periods, topic, data.scale)
         lines = self.definition.lines(keys, data.state)
-        wanted = (line for line in lines if data.node in (None, line.name) or not line.is_member)
+        wanted = (line for line in lines if data.node in (None, line.member) or not line.is_member)
         self.all_lines = list(filter(None, map(self._shown, wanted)))
         self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or self.all_lines
         self.absence = "" if self.lines or self.off else self._absence()
@@ -223,7 +223,7 @@ class GraphRow:
         is_blind = data.blind_ns is not None and data.blind_ns / NS <= data.end_s
         points = stepped(points) if self.definition.is_stepped else points
         # The last value of a follower is recent for a while after it was elected.
-        is_leader = bool(self.definition.highest) and line.name == data.state.health.leader
+        is_leader = bool(self.definition.highest) and line.member == data.state.health.leader
         is_old = is_old or (is_leader and data.end_s >= data.now_ns / NS - 1)
         has_ended = is_old or is_blind or self.is_off or math.isinf(self.definition.valid_s)
         return ShownLine(line, samples, visible, points, (last_s, float(samples.values[last])), has_ended)

@@ -10,7 +10,7 @@ from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
 from helios_desktop.core.export.graph_table import graph_table
-from helios_desktop.core.graphs.definitions import latency_order
+from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     TimeStyle,
@@ -19,12 +19,11 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.event_rows import Priority, Worker
-from helios_desktop.qt.graphs.graph_list import toggle_in_view
+from helios_desktop.qt.graphs.graph_list import show_latency, toggle_in_view
 from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
@@ -124,7 +123,14 @@ class GraphActions:
         for key, title in selection.titles.items():
             is_on = partial(self._panel.is_shown, key)
             toggle = partial(self._panel.toggle, key)
-            yield Action(f"graph.{key}", title, toggle, MenuSection.GRAPHS, needs=needs_data, is_on=is_on)
+            yield Action(
+                f"graph.{key}",
+                "Latency" if key == LATENCY else title,
+                toggle,
+                MenuSection.GRAPHS,
+                needs=needs_data,
+                is_on=is_on,
+            )
         which = "The graph under the pointer, or the first one"
         actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),
@@ -145,6 +151,10 @@ class GraphActions:
             if key not in panel.selection.standard:
                 run, words = partial(toggle_in_view, panel, key), f"{key} metric"
                 yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.is_shown(key), synonyms=words)
+        for rpc, statistics in panel.selection.latencies.items():
+            for statistic in statistics:
+                run, title = partial(show_latency, panel, rpc, statistic), f"{rpc} {statistic}"
+                yield PaletteEntry(f"graph.latency.{title}", title, "Graphs", run, synonyms="latency rpc")
 
     # The context menu
 
@@ -171,8 +181,6 @@ class GraphActions:
             partial(self._panel.enlarge, None if is_enlarged else key),
         )
         if key in shown:  # an open node has graphs of its own
-            if graph.definition.topic is Topic.LATENCY:
-                self._add_latencies(menu.addMenu("Statistic and RPC"), key)
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
             menu.addAction("Remove graph", partial(self._panel.toggle, key)).setEnabled(len(shown) > 1)
@@ -225,15 +233,6 @@ class GraphActions:
         worker.run(Priority.ROWS, make, finish)
 
     # Which graphs
-
-    def _add_latencies(self, menu: QMenu, current: str) -> None:
-        panel = self._panel
-        for key, title in sorted(panel.selection.titles.items(), key=lambda item: latency_order(item[0])):
-            if panel.selection.graphs[key].definition.topic is Topic.LATENCY:
-                keys = [key if shown == current else shown for shown in panel.shown_keys]
-                action = menu.addAction(title.replace("&", "&&"), partial(panel.show_graphs, keys))
-                action.setCheckable(True)
-                action.setChecked(key == current)
 
     def _move(self, key: str, by: int) -> None:
         keys = self._panel.shown_keys

@@ -16,7 +16,7 @@ from PySide6.QtCore import (
     Signal,
 )
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QComboBox, QWidget
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
@@ -24,6 +24,7 @@ from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
+    LATENCY,
     standard_graphs,
 )
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
@@ -40,11 +41,11 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
-from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend, Look, Marker, paint_outages, spread
+from helios_desktop.qt.graphs.legend import MENU_PX, NAME_GAP_PX, TICKS_PX, Legend, Look, Marker, paint_outages, spread
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.time_range import VisibleRange
-from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
+from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for, scaled
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -61,6 +62,8 @@ _Flag = tuple[QRectF, str, QColor, QColor]
 AXIS_PX: Final = 20
 GAP_PX: Final = 16
 _LANES_GAP_PX: Final = 14
+_WIDER_GUTTER_PX: Final = 40
+"""For the menus of the latency beside the value axis."""
 _MARKS_PX: Final = 24
 _MARK_PX: Final = 16
 _MIN_GRAPH_PX: Final = 90
@@ -115,12 +118,30 @@ class GraphCanvas(QWidget):
         self._is_stale = False
         self._follower: str | None = None
         self._time_axis: AxisView | None = None
+        self.rpc_menu, self.statistic_menu = self._menu("Kind of RPC"), self._menu("Statistic")
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.node_changed.connect(self._show_node)
 
     # Which graphs
+
+    def _menu(self, name: str) -> QComboBox:
+        menu = QComboBox(self)
+        menu.setAccessibleName(name)
+        menu.setProperty("kind", "graph")
+        menu.hide()
+        menu.activated.connect(self._read_menus)
+        return menu
+
+    def _read_menus(self) -> None:
+        self.choose_latency(self.rpc_menu.currentText(), self.statistic_menu.currentText())
+
+    def choose_latency(self, rpc: str, statistic: str) -> None:
+        """Let the latency graph show one of `selection.latencies`."""
+        self.selection.choose_latency(rpc, statistic)
+        self.selection.graphs[LATENCY].isolated = None
+        self.redraw()
 
     def show_incident(self, focus: IncidentFocus | None) -> None:
         """Show the time range, the graphs and the marks of an incident; None for the user's own graphs again.
@@ -156,7 +177,7 @@ class GraphCanvas(QWidget):
             return []
         if self.focus is not None:
             return self.selection.available(self.focus.keys)
-        return self.selection.shown(4 if self.window().width() >= WIDE_PX else 2)
+        return self.selection.shown(3 if self.window().width() >= WIDE_PX else 2)
 
     def is_shown(self, key: str) -> bool:
         """Return whether this graph is selected. `selection.titles` has all keys."""
@@ -183,7 +204,8 @@ class GraphCanvas(QWidget):
 
     @property
     def _measures(self) -> Measures:
-        return measures_for(self.window().width())
+        measures = measures_for(self.window().width())
+        return measures._replace(gutter=measures.gutter + scaled(_WIDER_GUTTER_PX))
 
     @property
     def wanted_graphs(self) -> int:
@@ -431,6 +453,25 @@ class GraphCanvas(QWidget):
         self.drawn = painters
         for button in self._buttons.values():
             button.setVisible(button in shown)
+        self._place_menus()
+
+    def _place_menus(self) -> None:
+        selection = self.selection
+        area = next((legend.area for legend in self.drawn if legend.graph.definition.key == LATENCY), None)
+        menus = (
+            (self.rpc_menu, list(selection.latencies), selection.rpc),
+            (self.statistic_menu, selection.latencies.get(selection.rpc, []), selection.statistic),
+        )
+        for row, (menu, texts, current) in enumerate(menus):
+            menu.setVisible(area is not None and bool(texts))
+            if area is not None and not menu.view().isVisible():  # an open list stays as it is
+                if texts != [menu.itemText(at) for at in range(menu.count())]:
+                    menu.clear()
+                    menu.addItems(texts)
+                    menu.view().setMinimumWidth(menu.view().sizeHintForColumn(0) + GAP_PX)
+                menu.setCurrentText(current)
+                top, width = round(area.top()) + scaled(20 + row * MENU_PX), self.gutter - scaled(TICKS_PX)
+                menu.setGeometry(0, top, width, scaled(MENU_PX - 3))
 
     def _button(self, topic: Topic) -> FlatButton:
         if topic not in self._buttons:

@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY_VARIANT, METRIC
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.core.graphs.samples import median
 from helios_desktop.core.model.formatting import clock_style, row_time_text
@@ -66,7 +66,6 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     """Return both lists. The two usual graphs are only in them while they are not in view."""
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     graphs = [ListedGraph(key, title) for key, title in panel.selection.titles.items() if key not in usual]
-    graphs = [graph for graph in graphs if not graph.key.startswith(LATENCY_VARIANT) or panel.is_shown(graph.key)]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
     when = _past_text(panel)
     rows = [ListedGraph("", "More graphs", when), *(graph for graph in graphs if not graph.key.startswith(METRIC))]
@@ -99,6 +98,13 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     if not _is_in_view(panel, key):
         keys.insert(max(0, len(panel.graphs) - 1), key)
         panel.show_graphs(keys)
+
+
+def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
+    """Bring the latency graph into view, with this kind of RPC and statistic."""
+    panel.choose_latency(rpc, statistic)
+    if not _is_in_view(panel, LATENCY):
+        toggle_in_view(panel, LATENCY)
 
 
 def _is_in_view(panel: GraphsPanel, key: str) -> bool:

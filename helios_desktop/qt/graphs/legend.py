@@ -7,6 +7,7 @@ from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QPainter, QPen
 
 from helios_desktop.core.graphs.bands import Band, label_order, label_sides
+from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow, ShownLine
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
@@ -18,13 +19,15 @@ from helios_desktop.qt.graphs.painting import (
     draw_hatch,
     draw_text,
 )
-from helios_desktop.qt.style.measures import Measures
+from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 NAME_GAP_PX: Final = 10
 MAX_BAND_LABELS: Final = 10
-_GAP_PX: Final = 10
+MENU_PX: Final = 26
+TICKS_PX: Final = 56
+"""The part of the gutter for the value axis."""
 _MIN_BAND_PX: Final = 3.0
 _MIN_TICK_PX: Final = 22
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
@@ -69,7 +72,9 @@ class Legend:
             lines.sort(key=lambda line: -line.last[1])
             wanted = [area.bottom() - area.height() * min(1, graph.axis.share(line.last[1])) for line in lines]
         self.names = list(zip(lines, spread(wanted, self._step, area.top() + 4, area.bottom() - 4), strict=True))
-        self.is_title_cut = measure_text(graph.definition.title, look.measures.body) > self._title_room()
+        self._title = "Latency" if graph.definition.key == LATENCY else graph.definition.title  # its menus say more
+        self._room = look.measures.gutter - scaled(TICKS_PX)
+        self.is_title_cut = measure_text(self._title, look.measures.body, QFont.Weight.DemiBold) > self._room
 
     def name_at(self, at: QPointF) -> str | None:
         """Return the name of a line that is written at this position."""
@@ -79,10 +84,13 @@ class Legend:
     def pen_of(self, line: ShownLine) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line."""
         theme = self.look.theme
-        member = self.look.colours.get(line.line.name) if line.line.is_member else None
+        member = self.look.colours.get(line.line.member) if line.line.is_member else None
         if member is None:
-            return theme.text_tertiary if line.line.key.is_bound else theme.text, Qt.PenStyle.SolidLine
-        return QColor(member.dark if theme.name == "dark" else member.light), _PEN_STYLES[member.stroke]
+            is_weak = line.line.key.is_bound or line.line.is_faint
+            return theme.text_tertiary if is_weak else theme.text, Qt.PenStyle.SolidLine
+        colour = QColor(member.dark if theme.name == "dark" else member.light)
+        colour.setAlphaF(0.5 if line.line.is_faint else 1)
+        return colour, _PEN_STYLES[member.stroke]
 
     def paint(self, painter: QPainter) -> None:
         """Write the reading, the names, and why the graph is empty."""
@@ -93,34 +101,22 @@ class Legend:
         self._paint_names(painter)
 
     def ticks(self) -> list[tuple[float, str]]:
-        """Return the ticks of the value axis, without the labels that would touch the reading."""
-        reading, measures = self.graph.reading, self.look.measures
-        value_px = measure_text(reading.value, measures.title) + measure_text(f" {reading.extreme}", measures.body)
-        widths = value_px, measure_text(self.look.names.shorten(reading.detail), measures.body)
-        step = ui_font(measures.title).pixelSize() + 4
-
-        def is_free(share: float, text: str) -> bool:
-            y, left = (
-                (1 - share) * self.area.height() - 9,
-                measures.gutter - _GAP_PX - measure_text(text, measures.axis),
-            )
-            rows = enumerate(widths if reading.value else widths[1:], 1)
-            return all(abs(y - row * step) > 0.6 * step or left > width + 8 for row, width in rows)
-
-        return [(share, text if self.graph.lines and is_free(share, text) else "") for share, text in self._ticks()]
-
-    def _ticks(self) -> list[tuple[float, str]]:
-        return self.graph.axis.ticks(self.graph.definition.quantity.tick, int(self.area.height() // _MIN_TICK_PX) + 1)
-
-    def _title_room(self) -> float:
-        measures = self.look.measures
-        tick_width = measure_text(self._ticks()[0][1], measures.axis) + 4 if self.graph.lines else 0
-        return measures.gutter - _GAP_PX - tick_width
+        """Return the share of the height and the label of each tick of the value axis."""
+        graph = self.graph
+        ticks = graph.axis.ticks(graph.definition.quantity.tick, int(self.area.height() // _MIN_TICK_PX) + 1)
+        return [(share, text if graph.lines else "") for share, text in ticks]
 
     def _paint_gutter(self, painter: QPainter) -> None:
         graph, area, theme, measures = self.graph, self.area, self.look.theme, self.look.measures
-        reading, y, title = graph.reading, area.top() + 9, graph.definition.title
-        draw_text(painter, 0, y, title, theme.text_secondary, measures.body, max_width=self._title_room())
+        reading, y = graph.reading, area.top() + 9
+        draw_text(
+            painter, 0, y, self._title, theme.text, measures.body, weight=QFont.Weight.DemiBold, max_width=self._room
+        )
+        if graph.definition.key == LATENCY:
+            if reading.is_old:
+                y, text = y + scaled(20 + 2 * MENU_PX), ", ".join(filter(None, (reading.value, reading.detail)))
+                draw_text(painter, 0, y, text, theme.text_tertiary, measures.body, max_width=self._room)
+            return
         y += ui_font(measures.title).pixelSize() + 4
         if reading.value:
             number, unit = split_unit(reading.value) if graph.definition.quantity.unit else (reading.value, "")
@@ -131,8 +127,8 @@ class Legend:
             x += draw_text(painter, x, y, unit, weak, measures.title) + 6 if unit else 2
             draw_text(painter, x, y + 1, reading.extreme, theme.text_tertiary, measures.body)
             y += ui_font(measures.title).pixelSize() + 4
-        detail, room = self.look.names.shorten(reading.detail), measures.gutter - 8
-        draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=room)
+        detail = self.look.names.shorten(reading.detail)
+        draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=self._room + NAME_GAP_PX)
 
     def _paint_names(self, painter: QPainter) -> None:
         """Name each line at the right, with its value if there is room for that."""

@@ -69,6 +69,7 @@ QPushButton[kind="back"] {
 }
 QComboBox[kind="field"] { background: ${field}; border: 1px solid ${field_line}; padding: 1px 10px; }
 QComboBox[kind="field"]:focus { border: 2px solid ${accent}; padding: 0 9px; }
+QComboBox[kind="graph"] { padding: 0 0 0 4px; min-height: 0; }
 QComboBox::drop-down { border: none; width: 22px; }
 QComboBox::down-arrow { image: url(icons:arrow_${name}.svg); width: 10px; height: 10px; }
 QToolButton::menu-indicator {

@@ -81,8 +81,9 @@ class IncidentController:
     def _focus_of(self, story: IncidentStory) -> IncidentFocus:
         shown, replay, incident = self._view.navigator.incident, self._view.replay, story.incident
         marks_ns = tuple(mark.at_ns for mark in story.marks)
+        keys = self._panels.charts.selection.with_latency(story.graphs)
         if shown is None or not shown.is_past:
-            return IncidentFocus(incident, None, self._panels.charts.selection.with_latency(story.graphs), marks_ns)
+            return IncidentFocus(incident, None, keys, marks_ns)
         since_ns, until_ns = story.range_ns
         excess_ns = 0
         if replay is not None and not self._view.has_graphs:
@@ -90,4 +91,4 @@ class IncidentController:
             excess_ns = max(0, until_ns - max(replay.last_ns, story.span_ns[1]) - NS)
         if shown.last_ns and incident.over_ns is None:
             incident = incident.cut_off(shown.last_ns)  # so that its lane is as long as its title says
-        return IncidentFocus(incident, (since_ns - excess_ns, until_ns - excess_ns), story.graphs, marks_ns)
+        return IncidentFocus(incident, (since_ns - excess_ns, until_ns - excess_ns), keys, marks_ns)

@@ -1,7 +1,9 @@
 """Explains why a graph is empty, and what to do about it. Pure functions of the state."""
 
+import math
+
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, LAG, OTHER_RPCS, ROUND_TRIP, GraphDefinition
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LAG, ROUND_TRIP, GraphDefinition
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
@@ -19,8 +21,8 @@ from helios_desktop.qt.wording.connection_text import (
 
 def graph_absence(graph: GraphDefinition, state: ClusterState, now_ns: int) -> str:
     """Return why a graph has no data."""
-    if graph.key.startswith(OTHER_RPCS):
-        return "No votes or snapshots were sent in this period."
+    if math.isinf(graph.valid_s):
+        return "No RPC of this kind was sent in this period."
     by_key = {ROUND_TRIP: round_trip_absence, COMMIT_RATE: commit_absence, LAG: lag_absence}
     by_topic = {Topic.LATENCY: latency_absence, Topic.CUSTOM_METRICS: metric_absence}
     return by_key.get(graph.key, by_topic.get(graph.topic or Topic.STATUS, status_absence))(state, now_ns)

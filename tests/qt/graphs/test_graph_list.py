@@ -95,12 +95,12 @@ async def test_lag_is_old_without_a_leader(window: MainWindow, live: Story) -> N
 
 async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:
     usual = in_view(window)
-    for title in ("requests", "sessions", "Term"):
+    for title in ("requests", "sessions", "Lag"):
         click(window, title)
         assert title in in_view(window)
         assert text(window, title).endswith("remove graph")
     assert window.panels.timeline.rows.height() >= 3 * 26
-    for title in ("Term", "sessions", "requests"):
+    for title in ("Lag", "sessions", "requests"):
         click(window, title)
     assert in_view(window) == usual
 
@@ -147,3 +147,7 @@ async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt
     window.panels.graph_list.setCurrentIndex(row(window, "sessions"))
     QTest.keyClick(window.panels.graph_list, key)
     assert "sessions" in in_view(window)
+
+
+async def test_term_and_messages_are_not_listed(window: MainWindow) -> None:
+    assert [one.title for one in window.panels.graph_list.graphs.rows][-2:] == ["More graphs", "Lag"]

@@ -14,7 +14,7 @@ import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication, QFileDialog, QMenu, QMessageBox
+from PySide6.QtWidgets import QApplication, QFileDialog, QMessageBox
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -37,7 +37,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, labels, latency_report, place, reading, run
+from tests.qt.graphs.driver import NBSP, drawn, graph, labels, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, show, view_of
@@ -219,14 +219,14 @@ def test_selected_graphs_are_remembered(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
     show(view, live.monitor)
-    panel.toggle("term")
+    panel.toggle("lag")
     panel.toggle("latency")
-    menu = actions.menu(graph(panel, "term"))
+    menu = actions.menu(graph(panel, "lag"))
     user.choose_in(menu, "Move up")
     other = GraphsPanel(view, settings)
     qtbot.addWidget(other)
-    assert [one.definition.key for one in other.graphs] == ["term", "commit_rate"]
-    panel.toggle("term")
+    assert [one.definition.key for one in other.graphs] == ["lag", "commit_rate"]
+    panel.toggle("lag")
     panel.toggle("commit_rate")
     assert [one.definition.key for one in drawn(panel).graphs] == ["commit_rate"]
 
@@ -252,18 +252,6 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
     show(view, Story().monitor)
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
-
-
-def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 5)
-    show(view, live.monitor)
-    assert "other_rpcs" not in drawn(panel).selection.titles
-    for p99_ms in (30.0, 40.0, 40.0):
-        live.now_s += 1
-        latency_report(live, p99_ms, "request_vote")
-    panel.redraw()
-    panel.show_graphs(["other_rpcs"])
-    assert [value for _at_s, name, value in graph(panel, "other_rpcs").values() if name == "request_vote"] == [40]
 
 
 def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
@@ -539,15 +527,13 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     panel.show_incident(IncidentFocus(incident, None, keys))
     drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
-    panel.toggle("term")
+    panel.toggle("lag")
     panel.show_incident(None)
     assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
 
 
 def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
-    menu = actions.menu(row)
-    above = [below.title() for below in menu.findChildren(QMenu) if text in (entry.text() for entry in below.actions())]
-    user.choose_in(menu, *above, text)
+    user.choose_in(actions.menu(row), text)
 
 
 def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -568,15 +554,11 @@ def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Stor
     assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
 
 
-def test_menu_enlarges_a_graph_and_chooses_its_statistic(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
-) -> None:
+def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 10)
     show(view, live.monitor)
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
     assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
-    choose(actions, graph(panel), "Latency p90")
-    assert drawn(panel).graphs[0].current["node2"] == 2
 
 
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
@@ -627,9 +609,9 @@ def test_name_of_a_single_line_is_at_its_end(panel: GraphsPanel, live: Story) ->
     assert legend.names[0][1] == pytest.approx(legend.area.bottom() - legend.area.height() / legend.graph.axis.top)
 
 
-@pytest.mark.parametrize("cause", ["term", "lag"])
+@pytest.mark.parametrize("cause", ["term", "lag", "lag latency", "term latency"])
 def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
-    panel.show_graphs(panel.selection.with_latency((cause, "commit_rate")))
+    panel.show_graphs(panel.selection.with_latency((*cause.split(), "commit_rate")))
     assert "latency" in [row.definition.key for row in panel.graphs]
 
 
@@ -673,7 +655,7 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
     run(live, 10)
     show(panel.view, live.monitor)
     graph(panel).isolated = "node2"
-    for key in ("median_latency", "latency"):
+    for key in ("lag", "latency"):
         drawn(panel).show_graphs([key])
     assert len(graph(panel).lines) == 2
     focus = IncidentFocus(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), None, ("latency",))
@@ -681,14 +663,3 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
         graph(panel).isolated = "node2"
         panel.show_incident(focus)
         assert graph(panel).isolated == expected
-
-
-def test_statistics_are_ordered_by_rpc_and_size(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
-    run(live, 5)
-    for p99_ms in (30.0, 40.0):
-        live.now_s += 1
-        latency_report(live, p99_ms, "request_vote")
-    show(panel.view, live.monitor)
-    (menu,) = actions.menu(graph(panel)).findChildren(QMenu)
-    expected = ["Median latency", "Latency p90", "Latency p99", "request_vote p50", "Other RPCs p99"]
-    assert [action.text() for action in menu.actions() if action.text() in expected] == expected

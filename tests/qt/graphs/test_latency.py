@@ -1,0 +1,59 @@
+"""The latency graph and its two menus."""
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QComboBox
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.view import ViewContext
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, graph, latency_report, run
+from tests.qt.recordings import go_on
+from tests.qt.scene import Story, show
+
+pytestmark = pytest.mark.slow(keep_every=2)
+
+
+def entries(menu: QComboBox) -> list[str]:
+    assert menu.isVisible()
+    return [menu.itemText(at) for at in range(menu.count())]
+
+
+def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: Story) -> None:
+    run(live, 5)
+    show(panel.view, live.monitor)
+    assert entries(drawn(panel).rpc_menu) == ["append_entries"]
+    assert entries(panel.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
+    panel.setFocus()
+    user.press(panel, "Tab, Tab, Down")
+    assert graph(panel).current == {"node2 p50": 1, "node2 p99": 4, "node3 p50": 0.5, "node3 p99": 2}
+    for p99_ms in (30.0, 40.0, 40.0):
+        live.now_s += 1
+        latency_report(live, p99_ms, "request_vote")
+    panel.redraw()
+    assert entries(drawn(panel).rpc_menu) == ["append_entries", "request_vote"]
+    user.press(panel, "Up, Shift+Tab, Down")
+    assert graph(panel).definition.title == "request_vote p99"
+    assert max(value for _at_s, _name, value in graph(panel).values()) == 40
+
+
+def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: Story) -> None:
+    panel.choose_latency("install_snapshot", "p99")  # for another cluster
+    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
+    for _second in range(3):
+        go_on(live, 1)
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": stats}})
+    show(panel.view, live.monitor)
+    assert entries(drawn(panel).rpc_menu) == ["append_entries", "request_vote"]
+    assert entries(panel.statistic_menu) == ["avg, min, max", "avg", "min", "max"]
+    panel.statistic_menu.setFocus()
+    user.press(panel, "End")
+    assert graph(panel).current == {"max": 10}
+
+
+def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
+    settings.setValue("graphs", '{"shown": ["lag", "rpc::p90", "median_latency"]}')
+    made = GraphsPanel(view, settings)
+    qtbot.addWidget(made)
+    assert made.shown_keys == ["lag", "latency"]
