@@ -205,7 +205,7 @@ def latency_choices(keys: Collection[SeriesKey]) -> dict[str, list[str]]:
     }
     for rpc, graph in zip(range_rpcs(keys), range_graphs(keys), strict=True):
         names = [line.name for line in graph.lines(keys, ClusterState())]
-        choices.setdefault(rpc, [", ".join(names), *names])
+        choices.setdefault(rpc, [", ".join(RANGE_STATS), *names])
     return choices
 
 

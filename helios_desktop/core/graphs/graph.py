@@ -8,11 +8,11 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import Sampled
+from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.history.trends import SUMMED_UP_S, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LAG, RATES, GraphDefinition, GraphLine
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
@@ -33,6 +33,7 @@ from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -117,6 +118,16 @@ class ShownLine(NamedTuple):
     has_ended: bool
 
 
+class LegendRow(NamedTuple):
+    """A line, its `current` value, its usual value, and its peak in the time range. None if there is no such value."""
+
+    line: GraphLine
+    value: float | None = None
+    usual: float | None = None
+    peak: float | None = None
+    is_leader: bool = False
+
+
 class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
@@ -136,6 +147,7 @@ class GraphRow:
         self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
         self.current: dict[str, float] = {}
+        self._summaries: list[LegendRow] | None = None
 
     def update(self, data: VisibleData) -> None:
         """Compute the lines, the axis and the reading for the time range."""
@@ -147,7 +159,7 @@ class GraphRow:
         self.all_lines = list(filter(None, map(self._shown, wanted)))
         self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or self.all_lines
         self.absence = "" if self.lines or self.off else self._absence()
-        self.axis = self._fit_axis()
+        self.axis, self._summaries = self._fit_axis(), None
         self.read(data.pointed_ns)
 
     @property
@@ -179,11 +191,38 @@ class GraphRow:
 
     @property
     def text(self) -> str:
-        """The reading and the value of each line, for screen readers."""
-        reading, text = self.reading, self.definition.value_text
-        each = [f"{name} {text(value)}" for name, value in self.current.items() if len(self.lines) > 1]
-        first = f"{self.definition.title} {reading.value} {reading.extreme}".strip()
-        return ", ".join(part for part in (first, reading.detail, self.absence, *each) if part)
+        """The reading, for screen readers."""
+        first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
+        return ", ".join(part for part in (first, self.reading.detail, self.absence) if part)
+
+    def legend_rows(self, leader: str | None) -> list[LegendRow]:
+        """Return a row per line by name. A graph about followers also has one for `leader`, who has no value."""
+        if self._summaries is None:
+            self._summaries = list(map(self._summary, self.all_lines))
+        rows = [row._replace(value=self.current.get(row.line.name)) for row in self._summaries]
+        if not any(row.line.is_member for row in rows):
+            return rows
+        if leader is not None and self.data.node is None and (self.definition.highest or self.definition.key == LAG):
+            if all(row.line.member != leader for row in rows):
+                rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
+            rows = [row._replace(is_leader=row.line.member == leader and row.value is None) for row in rows]
+        return sorted(rows, key=lambda row: name_order(row.line.name))
+
+    def _summary(self, line: ShownLine) -> LegendRow:
+        values = line.visible.values if len(line.visible.values) else line.points.y
+        if math.isnan(usual := self._usual_outside(line)):
+            usual = median(
+                evenly_spread(line.samples.values if self.data.studied else values)
+            )  # a selected spike is not usual
+        return LegendRow(line.line, None, usual, float(values.max()))
+
+    def _usual_outside(self, line: ShownLine) -> float:
+        """Return the median of the visible values before the studied time, or else after it; NaN without any."""
+        since_s, until_s = self.data.studied or (-math.inf, math.inf)
+        times_s, values, _breaks_s = line.visible
+        before, after = values[times_s < since_s], values[times_s > until_s + SUMMED_UP_S]
+        usual = before if len(before) else after[1:]  # the first sample after that time can still sum up a part of it
+        return median(evenly_spread(usual)) if len(usual) else math.nan
 
     def values(self) -> Iterator[tuple[float, str, float]]:
         """Yield all visible samples: seconds since the epoch, line, value."""
@@ -284,11 +323,7 @@ class GraphRow:
             is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
-                before, after = values[times_s < since_s], values[times_s > until_s + SUMMED_UP_S]
-                # The first sample after that time can still sum up a part of it.
-                usual = before if len(before) else after[1:]
-                usual_value = median(usual) if len(usual) else math.nan
-                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, usual_value))
+                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, self._usual_outside(line)))
                 if sign < 0:
                     end_s = min(until_s, self.data.scale.until_ns / NS)
                     unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, end_s))

@@ -1,19 +1,18 @@
-"""What the user can do with graphs: select them, copy the values, or show them as a table."""
+"""What the user can do with graphs: select, copy and save them."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import NamedTuple
 
-from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QPointF, Qt
+from PySide6.QtCore import QBuffer, QPoint, QPointF, Qt
 from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
-from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
+from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox
 
 from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
-    TimeStyle,
     clock_style,
     date_time_text,
     zone_label,
@@ -28,12 +27,9 @@ from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 
-MAX_ROWS: Final = 2_000
 Cell = tuple[float, str, str]
 """Seconds since the epoch, column, text."""
-_VALUES_PX: Final = 560
 
 
 class ValueTable(NamedTuple):
@@ -52,58 +48,6 @@ def table_of(cells: Iterable[Cell]) -> ValueTable:
         rows.setdefault(at_s, {})[column] = text
     filled = [(at_s, tuple(row.get(column, "") for column in columns)) for at_s, row in sorted(rows.items())]
     return ValueTable(tuple(columns), filled)
-
-
-class ValuesModel(QAbstractTableModel):
-    """One row per second with a value, the newest first."""
-
-    def __init__(self, cells: Iterable[Cell], times: TimeStyle) -> None:
-        super().__init__()
-        columns, rows = table_of((float(int(at_s)), column, text) for at_s, column, text in cells)
-        self._columns, self._rows, self._times = columns, rows[: -MAX_ROWS - 1 : -1], clock_style(times)
-
-    def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of times."""
-        return 0 if parent.isValid() else len(self._rows)
-
-    def columnCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of lines, and one for the time."""
-        return 0 if parent.isValid() else len(self._columns) + 1
-
-    def headerData(self, section: int, orientation: Qt.Orientation, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return the name of a line."""
-        if role != Qt.ItemDataRole.DisplayRole or orientation is not Qt.Orientation.Horizontal:
-            return None
-        if section:
-            return self._columns[section - 1]
-        latest_ns = round(self._rows[0][0] * NS) if self._rows else 0
-        return f"Time ({zone_label(self._times, latest_ns)})"
-
-    def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return a value, or a time in the first column."""
-        if role == Qt.ItemDataRole.TextAlignmentRole and index.column():
-            return Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter
-        if role != Qt.ItemDataRole.DisplayRole:
-            return None
-        at_s, texts = self._rows[index.row()]
-        return texts[index.column() - 1] if index.column() else date_time_text(round(at_s * NS), self._times)
-
-
-class ValuesDialog(FramedDialog):
-    """The values that the graphs showed when it was opened."""
-
-    def __init__(self, parent: QWidget, cells: Iterable[Cell], times: TimeStyle) -> None:
-        super().__init__("Values", parent, height=_VALUES_PX)
-        self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self.table = DialogTable(ValuesModel(cells, times), "Visible values, newest first")
-
-        close = QPushButton("Close")
-        close.clicked.connect(self.close)
-        self.body.addWidget(self.table)
-        self.add_buttons(close)
-        # Once: the values do not change, and a column that fits itself is measured again at each step of the layout.
-        self.table.ensurePolished()
-        self.table.resizeColumnsToContents()
 
 
 class GraphActions:
@@ -135,7 +79,6 @@ class GraphActions:
         actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),
             ("picture", "Copy a graph as &picture", self._copy_picture, "Ctrl+Shift+C", which),
-            ("table", "Show the values as a &table", self.show_table, "", ""),
             ("range", "Time range from … to …", self.ask_range, "", ""),
         )
         for name, title, run, keys, tip in actions:
@@ -152,7 +95,7 @@ class GraphActions:
                 run, words = partial(toggle_in_view, panel, key), f"{key} metric"
                 yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.is_shown(key), synonyms=words)
         for rpc, statistics in panel.selection.latencies.items():
-            for statistic in statistics:
+            for statistic in sorted(statistics):
                 run, title = partial(show_latency, panel, rpc, statistic), f"{rpc} {statistic}"
                 yield PaletteEntry(f"graph.latency.{title}", title, "Graphs", run, synonyms="latency rpc")
 
@@ -168,7 +111,6 @@ class GraphActions:
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         if graph is not None:
             self._add_graph_actions(menu, graph)
-        menu.addAction("Show the values as a table", self.show_table)
         menu.addAction("Time range from … to …", self.ask_range)
         return menu
 
@@ -240,23 +182,13 @@ class GraphActions:
         keys.insert(index + by, keys.pop(index))
         self._panel.show_graphs(keys)
 
-    # Time range, table, copying
+    # Time range, copying
 
     def ask_range(self) -> None:
         """Ask for the start and the end of the time range."""
         panel = self._panel
         start_ns, end_ns = panel.visible_ns()
         RangeDialog(panel, panel.range, (start_ns / NS, end_ns / NS), panel.known_s, panel.view.times).open()
-
-    def show_table(self) -> None:
-        """Show the values of all graphs as a table."""
-        cells: list[Cell] = list(self._panel.lanes.rows())
-        for graph in self._panel.graphs:
-            text = graph.definition.quantity.text
-            values = list(graph.values())
-            columns = _column_titles(graph.definition.title, {name for _at_s, name, _value in values})
-            cells += [(at_s, columns[name], text(value)) for at_s, name, value in values]
-        ValuesDialog(self._panel, cells, self._panel.view.times).show()
 
     @property
     def _current(self) -> GraphRow | None:
@@ -294,12 +226,8 @@ class GraphActions:
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
         name = "" if view.source is None else view.source.config.name
+        if graph.definition.key == LATENCY:  # the picture has no menus
+            name += f"   {panel.selection.rpc} {panel.selection.statistic}"
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
-        return graph_picture(Legend(graph, panel.area_of(graph), panel.drawn[0].look), caption)
-
-
-def _column_titles(title: str, lines: set[str]) -> dict[str, str]:
-    """Return the column title for each line of a graph."""
-    if len(lines) < 2:
-        return dict.fromkeys(lines, title)
-    return {line: f"{title} {line}" for line in lines}
+        table = panel.tables[panel.graphs.index(graph)]
+        return graph_picture(Legend(graph, panel.area_of(graph), panel.drawn[0].look), table, caption)

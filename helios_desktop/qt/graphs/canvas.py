@@ -1,6 +1,7 @@
-"""Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the names at the right."""
+"""Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the legends."""
 
 import math
+import textwrap
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -32,7 +33,8 @@ from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
-from helios_desktop.core.model.formatting import count_days, point_text
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import clock_style, count_days, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
@@ -42,6 +44,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend import MENU_PX, NAME_GAP_PX, TICKS_PX, Legend, Look, Marker, paint_outages, spread
+from helios_desktop.qt.graphs.legend_table import STROKE_PX, LegendTable, values_px
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.time_range import VisibleRange
@@ -64,6 +67,7 @@ GAP_PX: Final = 16
 _LANES_GAP_PX: Final = 14
 _WIDER_GUTTER_PX: Final = 40
 """For the menus of the latency beside the value axis."""
+_NOTE_CHARACTERS: Final = 30
 _MARKS_PX: Final = 24
 _MARK_PX: Final = 16
 _MIN_GRAPH_PX: Final = 90
@@ -103,6 +107,8 @@ class GraphCanvas(QWidget):
         self.scale = TimeScale(0, NS, 1)
         self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
         self.pointed_ns: int | None = None
+        self.pinned_ns: int | None = None
+        self.notes: Sequence[Note] = ()
         self.focus: IncidentFocus | None = None
         self.data = VisibleData((), self.scale, 0, view.state)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
@@ -110,6 +116,7 @@ class GraphCanvas(QWidget):
         self._look = Look(view.theme, self._measures, view.times, view.names, {}, (), ())
         self.drawn: Sequence[Legend] = ()
         self.plots: list[Plot] = []
+        self.tables: list[LegendTable] = []
         self.enlarged: str | None = None
         self._buttons: dict[Topic, FlatButton] = {}
         self._max_graphs, self._graph_px = 2, 100
@@ -131,6 +138,7 @@ class GraphCanvas(QWidget):
         menu.setAccessibleName(name)
         menu.setProperty("kind", "graph")
         menu.hide()
+        menu.installEventFilter(self)
         menu.activated.connect(self._read_menus)
         return menu
 
@@ -280,12 +288,14 @@ class GraphCanvas(QWidget):
 
     @property
     def _names_px(self) -> int:
-        """The width of the column of names. It grows for long ones, up to that of the gutter."""
+        """The width of the legends. It grows for long names, up to a limit."""
         if not self.view.has_graphs:
             return 0
-        measures, names = self._measures, self.view.names
-        widest = max((measure_text(names.of(name), measures.body) for name in self.view.state.members), default=0)
-        return min(max(measures.names, math.ceil(widest) + NAME_GAP_PX), measures.gutter)
+        measures, names, px = self._measures, self.view.names, self._measures.axis + 1
+        lines = {*self.view.state.members, *(line.line.name for line in self.selection.graphs[LATENCY].all_lines)}
+        widest = max((measure_text(names.of(name), px) for name in lines), default=0)
+        needed = math.ceil(widest) + sum(values_px(px)) + STROKE_PX + 3 * NAME_GAP_PX
+        return min(max(measures.names, needed), measures.names + measures.gutter // 2)
 
     @property
     def _has_node_lanes(self) -> bool:
@@ -335,13 +345,32 @@ class GraphCanvas(QWidget):
             self.refresh()
         return super().event(event)
 
+    def show_notes(self, notes: Sequence[Note]) -> None:
+        """Mark these notes on the graphs."""
+        if notes != self.notes:
+            self.notes = notes
+            self.redraw()
+
+    def pin(self, at_ns: int | None) -> None:
+        """Mark this time in all graphs, and show its values while it is in the time range; None for no time."""
+        self.pinned_ns = at_ns
+        self.redraw()
+
+    def visible_time(self, at_ns: int | None) -> int | None:
+        """Return this time if it is in the time range, otherwise None."""
+        return at_ns if at_ns is not None and self.scale.since_ns <= at_ns <= self.scale.until_ns else None
+
+    @property
+    def _read_ns(self) -> int | None:
+        return self.pointed_ns or self.visible_time(self.pinned_ns)
+
     def read(self, at_ns: int | None) -> None:
-        """Show the values at this time; None for the latest ones."""
+        """Show the values at this time; None for the pinned or the latest ones."""
         self.pointed_ns = at_ns
         for graph in self.graphs:
-            graph.read(at_ns)
+            graph.read(self._read_ns)
         self.update(0, 0, self.gutter, self.height())
-        self.update(self.gutter + self._plot_px, 0, self._names_px, self.height())
+        self._fill_tables()
         self._make_room_for_flags()
         self.update(self.axis_area.toAlignedRect())
 
@@ -392,6 +421,8 @@ class GraphCanvas(QWidget):
             if graph.absence and graph.absence in explained:
                 graph.absence = "No data"
             explained.add(graph.absence)
+        if self._plot_px != width:  # the names of other lines need another width
+            self.redraw()
         text = "; ".join(graph.text for graph in self.graphs)
         if text != self.accessibleDescription():
             self.setAccessibleDescription(text)
@@ -408,7 +439,7 @@ class GraphCanvas(QWidget):
             since_ns, outage = focus.incident.since_ns, focus.incident.outage
             since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
             studied = since_ns / NS, (focus.incident.over_ns or now_ns) / NS
-            data = VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self.pointed_ns)
+            data = VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self._read_ns)
             return data._replace(affected=focus.incident.nodes)
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         return VisibleData(
@@ -418,7 +449,7 @@ class GraphCanvas(QWidget):
             view.state,
             stopped if view.health.writes is Writes.STOPPED else "",
             self.range.selected,
-            self.pointed_ns,
+            self._read_ns,
             self._follower,
             blind_since_ns(view.state),
             absence=graph_absence,
@@ -430,6 +461,15 @@ class GraphCanvas(QWidget):
         if self.focus is not None:
             visible = (at_ns for at_ns in self.focus.marks_ns if scale.since_ns <= at_ns <= scale.until_ns)
             markers = [Marker(at_ns, view.theme.mark) for at_ns in visible]
+        markers += [
+            Marker(
+                note.at_ns,
+                view.theme.text_tertiary,
+                textwrap.shorten(note.text, _NOTE_CHARACTERS, placeholder="…") or "Bookmark",
+            )
+            for note in self.notes
+            if self.visible_time(note.at_ns)
+        ]
         states = (view.state, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
         shaded = bands(periods, scale.since_ns, scale.until_ns)
@@ -445,7 +485,7 @@ class GraphCanvas(QWidget):
             topic = graph.definition.topic
             button = self._button(topic) if topic is not None and graph.is_off and not self.view.is_replay else None
             area = self.area_of(graph)
-            painters.append(Legend(graph, area, self._look, has_names=button is None or button in shown))
+            painters.append(Legend(graph, area, self._look))
             if button is not None and button not in shown:
                 button.adjustSize()
                 button.move(round(area.right()) + NAME_GAP_PX, round(area.center().y() - button.height() / 2))
@@ -454,6 +494,32 @@ class GraphCanvas(QWidget):
         for button in self._buttons.values():
             button.setVisible(button in shown)
         self._place_menus()
+        self._fill_tables()
+
+    def _fill_tables(self) -> None:
+        view, at_ns = self.view, self._read_ns
+        if at_ns is None and view.has_position:  # the values of a replay are those of its position
+            at_ns = self.visible_time(self.data.now_ns)
+        while len(self.tables) < len(self.drawn):
+            self.tables.append(LegendTable(self))
+            self.tables[-1].isolated.connect(self.redraw)
+            self.tables[-1].installEventFilter(self)
+        # The day is on the axis, where there is room for it.
+        when = "at the end" if at_ns is None else f"at {point_text(at_ns, clock_style(view.times), with_day=False)}"
+        at_ns = at_ns or min(self.data.now_ns, self.scale.until_ns)
+        leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
+        if at_ns == self._drawn_ns:
+            leader = view.health.leader
+        left = self.gutter + self._plot_px + NAME_GAP_PX
+        for number, table in enumerate(self.tables):
+            legend = self.drawn[number] if number < len(self.drawn) else None
+            # The button that turns a topic on takes the place of the table.
+            if legend is None or not legend.graph.lines or (legend.graph.is_off and not view.is_replay):
+                table.hide()
+            else:
+                area = legend.area.toRect()
+                place = QRect(left, area.top() - GAP_PX // 2, self.width() - left, area.height() + GAP_PX)
+                table.show_rows(legend, place, when, leader, has_titles=not number or self.tables[0].isHidden())
 
     def _place_menus(self) -> None:
         selection = self.selection
@@ -622,6 +688,11 @@ class GraphCanvas(QWidget):
         if self._time_axis is not None:
             self._time_axis.axis.avoid([QRectF(at.x() - 4, 0, at.width() + 8, AXIS_PX) for at, *_ in self._flags()])
 
+    def _time_text(self, at_ns: int) -> str:
+        view, scale = self.view, self.scale
+        days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
+        return point_text(at_ns, view.times, with_day=days > 1)
+
     def _flags(self) -> list[_Flag]:
         """Return the times of the replay, the pointer and the present."""
         view, theme, scale, area = self.view, self.view.theme, self.scale, self.axis_area
@@ -631,15 +702,14 @@ class GraphCanvas(QWidget):
             left = min(self.gutter + max(0.0, scale.clip(at_ns) - width / 2), area.right() - width)
             return QRectF(left, area.top() + 1, width, area.height() - 2), text, fill, colour
 
-        def time_text(at_ns: int) -> str:
-            days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
-            return point_text(at_ns, view.times, with_day=days > 1)
-
-        flags, now = list[_Flag](), time_text(view.now_ns)
+        flags, now = list[_Flag](), self._time_text(view.now_ns)
         if view.has_position:
             flags.append(flag(view.now_ns, now, theme.accent_fill, theme.on_accent))
-        if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:
-            flags.append(flag(self.pointed_ns, time_text(self.pointed_ns), theme.surface, theme.text))
+        if pinned_ns := self.visible_time(self.pinned_ns):
+            fill, ink = (theme.mark, theme.text) if view.has_position else (theme.accent_fill, theme.on_accent)
+            flags.append(flag(pinned_ns, self._time_text(pinned_ns), fill, ink))
+        if (pointed_ns := self.visible_time(self.pointed_ns)) and pointed_ns != pinned_ns:
+            flags.append(flag(pointed_ns, self._time_text(pointed_ns), theme.surface, theme.text))
         if self.range.selected is None and not view.is_replay:
             present = flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0)
             if not any(present[0].intersects(place) for place, *_ in flags):

@@ -193,13 +193,6 @@ class Lanes:
         found = self._lead_at(at_ns) if node is None else self._role_at(node, at_ns)
         return None if found is None else found.since_ns
 
-    def rows(self) -> Iterator[tuple[float, str, str]]:
-        """Yield the roles in the time range as a table: seconds since the epoch, node, role."""
-        for lane in self.lanes:
-            for role in lane.parts:
-                if role.since_ns < self._scale.until_ns:
-                    yield role.since_ns / 1e9, lane.node, _role_text(role)
-
     def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
         return next((interval for interval in self.leads if interval.since_ns <= at_ns < interval.until_ns), None)
 

@@ -1,19 +1,18 @@
-"""The text beside a graph: its reading at the left, and the names of its lines. It needs no pyqtgraph."""
+"""The text beside a graph: its title and its reading at the left. It needs no pyqtgraph."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QPainter, QPen
+from PySide6.QtCore import QRectF, Qt
+from PySide6.QtGui import QColor, QFont, QPainter
 
 from helios_desktop.core.graphs.bands import Band, label_order, label_sides
-from helios_desktop.core.graphs.definitions import LATENCY
-from helios_desktop.core.graphs.graph import GraphRow, ShownLine
+from helios_desktop.core.graphs.definitions import LATENCY, GraphLine
+from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle, split_unit
 from helios_desktop.core.model.member_colours import MemberColour
-from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.graphs.painting import (
     draw_hatch,
@@ -21,7 +20,7 @@ from helios_desktop.qt.graphs.painting import (
 )
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme, ui_font
-from helios_desktop.qt.widgets.painting import fit_name, measure_text
+from helios_desktop.qt.widgets.painting import measure_text
 
 NAME_GAP_PX: Final = 10
 MAX_BAND_LABELS: Final = 10
@@ -34,10 +33,11 @@ _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.Dash
 
 
 class Marker(NamedTuple):
-    """A vertical line where an incident began, or at a numbered mark."""
+    """A vertical line where an incident began, at a numbered mark, or at a note, which has a `text`."""
 
     at_ns: int
     colour: QColor
+    text: str = ""
 
 
 class Look(NamedTuple):
@@ -57,48 +57,31 @@ class Look(NamedTuple):
 
 
 class Legend:
-    """The text around `area`, the place of a plot. A button can take the place of the names."""
+    """The text around `area`, the place of a plot."""
 
-    def __init__(self, graph: GraphRow, area: QRectF, look: Look, *, has_names: bool = True) -> None:
+    def __init__(self, graph: GraphRow, area: QRectF, look: Look) -> None:
         self.graph, self.area, self.look = graph, area, look
-        self._step = ui_font(look.measures.body).pixelSize() + 3
-        lines = sorted(
-            graph.all_lines, key=lambda line: (line.line.name != graph.isolated, line.has_ended, -line.last[1])
-        )
-        max_names = int(area.height() // self._step + 1) if has_names else 0
-        lines = sorted(lines[:max_names], key=lambda line: name_order(line.line.name))
-        wanted = [area.top()] * len(lines)  # a name can be clicked, so it must not change places with another
-        if len(lines) == 1 or any(line.line.key.is_bound for line in lines):  # these never cross
-            lines.sort(key=lambda line: -line.last[1])
-            wanted = [area.bottom() - area.height() * min(1, graph.axis.share(line.last[1])) for line in lines]
-        self.names = list(zip(lines, spread(wanted, self._step, area.top() + 4, area.bottom() - 4), strict=True))
         self._title = "Latency" if graph.definition.key == LATENCY else graph.definition.title  # its menus say more
         self._room = look.measures.gutter - scaled(TICKS_PX)
         self.is_title_cut = measure_text(self._title, look.measures.body, QFont.Weight.DemiBold) > self._room
 
-    def name_at(self, at: QPointF) -> str | None:
-        """Return the name of a line that is written at this position."""
-        near = (line.line.name for line, y in self.names if abs(y - at.y()) <= self._step / 2)
-        return next(near, None) if at.x() > self.area.right() else None
-
-    def pen_of(self, line: ShownLine) -> tuple[QColor, Qt.PenStyle]:
+    def pen_of(self, line: GraphLine) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line."""
         theme = self.look.theme
-        member = self.look.colours.get(line.line.member) if line.line.is_member else None
+        member = self.look.colours.get(line.member) if line.is_member else None
         if member is None:
-            is_weak = line.line.key.is_bound or line.line.is_faint
+            is_weak = line.key.is_bound or line.is_faint
             return theme.text_tertiary if is_weak else theme.text, Qt.PenStyle.SolidLine
         colour = QColor(member.dark if theme.name == "dark" else member.light)
-        colour.setAlphaF(0.5 if line.line.is_faint else 1)
+        colour.setAlphaF(0.5 if line.is_faint else 1)
         return colour, _PEN_STYLES[member.stroke]
 
     def paint(self, painter: QPainter) -> None:
-        """Write the reading, the names, and why the graph is empty."""
+        """Write the reading, and why the graph is empty."""
         area, look = self.area, self.look
         y, text = area.top() + area.height() / 4, look.names.shorten(self.graph.absence)
         draw_text(painter, area.left(), y, text, look.theme.text_tertiary, look.measures.body, max_width=area.width())
         self._paint_gutter(painter)
-        self._paint_names(painter)
 
     def ticks(self) -> list[tuple[float, str]]:
         """Return the share of the height and the label of each tick of the value axis."""
@@ -130,31 +113,10 @@ class Legend:
         detail = self.look.names.shorten(reading.detail)
         draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=self._room + NAME_GAP_PX)
 
-    def _paint_names(self, painter: QPainter) -> None:
-        """Name each line at the right, with its value if there is room for that."""
-        graph, look, px = self.graph, self.look, self.look.measures.body
-        left, room = self.area.right() + NAME_GAP_PX, look.measures.names - NAME_GAP_PX
-        values = {name: graph.definition.value_text(value) for name, value in graph.current.items()}
-        has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
-        for name, value in values.items():
-            has_values &= measure_text(look.names.of(name), px) + 6 + measure_text(value, px) <= room
-        for line, y in self.names:
-            colour, style = self.pen_of(line)
-            name = fit_name(look.names, line.line.name, px, room, QFont.Weight.Normal)
-            if all(line is not shown for shown in graph.lines):
-                colour = look.theme.text_tertiary
-            width = draw_text(painter, left, y, name, colour, px)
-            if style is not Qt.PenStyle.SolidLine:
-                painter.setPen(QPen(colour, 1, style))
-                painter.drawLine(QLineF(left, y + px / 2 + 1, left + width, y + px / 2 + 1))
-            if has_values:
-                value = values.get(line.line.name, "")
-                draw_text(painter, left + room, y, value, look.theme.text, px, is_right=True)
-
 
 def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> list[float]:
     """Return positions near the `wanted` ones, which ascend, at least `step` apart and not below `bottom`."""
-    groups: list[tuple[float, int]] = []  # the first position of names that touch, and their number
+    groups: list[tuple[float, int]] = []  # the first position of those that touch, and their number
     for position in wanted:
         first, count = max(top, position), 1
         while groups and groups[-1][0] + groups[-1][1] * step > min(first, bottom - (count - 1) * step):

@@ -3,7 +3,7 @@
 import math
 from typing import Final
 
-from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QSettings, Qt, QTimer, Signal
+from PySide6.QtCore import QEvent, QObject, QPoint, QPointF, QRect, QSettings, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent, QWheelEvent
 from PySide6.QtWidgets import QToolTip, QWidget
 
@@ -28,12 +28,16 @@ _SETTLED_MS: Final = 200
 
 
 class GraphsPanel(GraphCanvas):
-    """Drag selects a time range, the wheel zooms, and a double click shows the present."""
+    """A click pins a time, a drag selects a time range, the wheel zooms, and a double click shows the present."""
 
     event_activated = Signal(object)
     """The user clicked something that began with this event: its number in the log."""
     pointed = Signal(object)
     """The pointer is at this time, in epoch nanoseconds; None when it left."""
+    pinned = Signal(object)
+    """The user pinned this time, in epoch nanoseconds."""
+    reset = Signal()
+    """The user asked for the present, and no longer for a pinned time."""
     range_selected = Signal(object)
     """The user selected this time range, in epoch nanoseconds; None for the present."""
 
@@ -50,6 +54,7 @@ class GraphsPanel(GraphCanvas):
         self.plot_added.connect(self._overlay.raise_)
         view.navigator.changed.connect(self.redraw)
         view.navigator.present_requested.connect(self.range.reset)
+        view.navigator.present_requested.connect(self.unpin)
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:
@@ -62,6 +67,20 @@ class GraphsPanel(GraphCanvas):
     def _point_at(self, at_ns: int | None) -> None:
         self.point(at_ns)
         self.pointed.emit(at_ns)
+
+    def unpin(self) -> None:
+        """Pin no time."""
+        self.pin(None)
+
+    def _pin_at(self, at_ns: int) -> None:
+        self.pin(at_ns)
+        self.pinned.emit(at_ns)
+
+    def _reset(self) -> None:
+        if self.pinned_ns is not None:
+            self.unpin()
+            self.reset.emit()
+        self.range.reset()
 
     def _range_changed(self) -> None:
         self._point_at(None)
@@ -97,16 +116,9 @@ class GraphsPanel(GraphCanvas):
         return self.scale.at(x - self.gutter)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Isolate the line whose name is clicked, or remember where a click or a drag begins."""
+        """Remember where a click or a drag begins."""
         at = event.position()
-        if event.button() != Qt.MouseButton.LeftButton:
-            return
-        for legend in self.drawn:
-            if (name := legend.name_at(at)) is not None:
-                legend.graph.isolated = None if legend.graph.isolated == name else name
-                self.redraw()
-                return
-        if at.x() >= self.gutter:
+        if event.button() == Qt.MouseButton.LeftButton and self.gutter <= at.x() <= self.axis_area.right():
             self._pressed, self._panned = at, self.scale if self.axis_area.contains(at) else None
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
@@ -119,15 +131,13 @@ class GraphsPanel(GraphCanvas):
                 return
             self._overlay.show_selection(self._pressed.x(), min(max(self.gutter, at.x()), self.axis_area.right()))
         self._point_at(self.time_at(at.x()) if self.gutter <= at.x() <= self.axis_area.right() else None)
-        is_name = any(legend.name_at(at) for legend in self.drawn)
-        shape = Qt.CursorShape.OpenHandCursor if self.axis_area.contains(at) else Qt.CursorShape.ArrowCursor
-        self.setCursor(Qt.CursorShape.PointingHandCursor if is_name else shape)
+        self.setCursor(Qt.CursorShape.OpenHandCursor if self.axis_area.contains(at) else Qt.CursorShape.ArrowCursor)
         self.setToolTip(plain_tip(self.tip_at(at)))
         if QToolTip.isVisible():  # the values follow the pointer
             QToolTip.showText(event.globalPosition().toPoint(), self.toolTip(), self)
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
-        """Select a time range, or the event under the pointer."""
+        """Select a time range, or pin a time and select the event there."""
         pressed, self._pressed = self._pressed, None
         self._overlay.show_selection(0, 0)
         if pressed is None or self._panned is not None or event.button() != Qt.MouseButton.LeftButton:
@@ -136,6 +146,7 @@ class GraphsPanel(GraphCanvas):
             start_ns, end_ns = sorted((self.time_at(pressed.x()), self.time_at(event.position().x())))
             self.range.select(start_ns / NS, end_ns / NS)
             return
+        self._pin_at(self.time_at(pressed.x()))
         number = self._event_at(pressed)
         if number is not None:
             self.event_activated.emit(number)
@@ -143,11 +154,17 @@ class GraphsPanel(GraphCanvas):
     def mouseDoubleClickEvent(self, _event: QMouseEvent) -> None:
         """Show the present again."""
         self._pressed = None
-        self.range.reset()
+        self._reset()
 
     def leaveEvent(self, _event: QEvent) -> None:
         """Show the latest values again."""
         self._point_at(None)
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
+        """Forget the pointer when it enters a table or a menu, which take its moves."""
+        if event.type() is QEvent.Type.Enter:
+            self._point_at(None)
+        return False
 
     def wheelEvent(self, event: QWheelEvent) -> None:
         """Zoom around the pointer; move with a horizontal wheel."""
@@ -163,14 +180,18 @@ class GraphsPanel(GraphCanvas):
         event.accept()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Arrows move the range, with Shift the pointer; plus and minus zoom, 0 and Escape show the present."""
+        """Arrows move the range, with Shift the pointer, which Enter pins; plus and minus zoom, 0 and Escape reset."""
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
         is_own_range = self.range.selected is not None and not self.view.is_past_incident
         if key == Qt.Key.Key_Escape and self.enlarged is not None:
             self.enlarge(None)
+        elif key == Qt.Key.Key_Escape and self.visible_time(self.pinned_ns):
+            self.unpin()
         elif key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
-            self.range.reset()
+            self._reset()
+        elif key in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and self.pointed_ns is not None:
+            self._pin_at(self.pointed_ns)
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
             at_ns = (self.pointed_ns or self.scale.until_ns) + step_ns
@@ -181,17 +202,18 @@ class GraphsPanel(GraphCanvas):
             super().keyPressEvent(event)
 
     def tip_at(self, at: QPointF) -> str:
-        """Return the tool tip for this position: a role, an incident, or what a graph shows."""
+        """Return the tool tip for this position: a role, a note, an incident, or what a graph shows."""
         is_lane, node = self._lane_at(at)
         if is_lane:
             return self.lanes.tip(node, self.time_at(at.x()), self.view.times) if at.x() >= self.gutter else node or ""
+        for note in self.notes:
+            if self.visible_time(note.at_ns) and abs(self.gutter + self.scale.x_of(note.at_ns) - at.x()) <= _REACH_PX:
+                return note.text or "Bookmark"
         mark = self._mark_at(at.x())
         graph = self.graph_at(at)
         if mark is not None:
             return mark.incident.text()
-        if graph is not None and at.x() > self.axis_area.right():
-            return "\n".join(line.line.name for line in graph.lines)
-        if graph is None:
+        if graph is None or at.x() > self.axis_area.right():
             return ""
         if at.x() >= self.gutter:
             return "\n".join(f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
@@ -232,16 +254,13 @@ class _Overlay(QWidget):
         self._selection = QRect()
         self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
 
-    @property
-    def _pointer(self) -> int | None:
-        at_ns, scale = self._panel.pointed_ns, self._panel.scale
-        if at_ns is None or not scale.since_ns <= at_ns <= scale.until_ns:
-            return None
-        return self._panel.gutter + round(scale.x_of(at_ns))
+    def _x_of(self, at_ns: int | None) -> int | None:
+        at_ns = self._panel.visible_time(at_ns)
+        return None if at_ns is None else self._panel.gutter + round(self._panel.scale.x_of(at_ns))
 
     def move_pointer(self) -> None:
         """Repaint where the pointer is. Call it before and after a move."""
-        x, top = self._pointer, round(self._panel.axis_area.top())
+        x, top = self._x_of(self._panel.pointed_ns), round(self._panel.axis_area.top())
         if x is not None:
             self.update(x - 1, 0, 3, top)
 
@@ -254,12 +273,13 @@ class _Overlay(QWidget):
         self.update(before.united(self._selection))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the selection and the pointer."""
+        """Draw the selection, the pointer and the pinned time."""
         painter, theme = QPainter(self), self._panel.view.theme
         bottom = self._panel.axis_area.top()
         if not self._selection.isEmpty():
             fill = QColor(theme.accent)
             fill.setAlphaF(0.2)
             painter.fillRect(self._selection.intersected(QRect(0, 0, self.width(), round(bottom))), fill)
-        if self._pointer is not None:
-            draw_marker(painter, self._pointer, 0, bottom, theme.text_tertiary)
+        for at_ns, colour in ((self._panel.pointed_ns, theme.text_tertiary), (self._panel.pinned_ns, theme.accent)):
+            if (x := self._x_of(at_ns)) is not None:
+                draw_marker(painter, x, 0, bottom, colour)

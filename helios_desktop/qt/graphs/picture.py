@@ -3,9 +3,9 @@
 from typing import Any, Final
 
 from pyqtgraph.exporters import ImageExporter
-from PySide6.QtCore import QRectF, Qt
-from PySide6.QtGui import QImage, QPainter
-from PySide6.QtWidgets import QGraphicsRectItem
+from PySide6.QtCore import QPoint, QRectF, Qt
+from PySide6.QtGui import QImage, QPainter, QRegion
+from PySide6.QtWidgets import QGraphicsRectItem, QWidget
 
 from helios_desktop.qt.graphs.date_axis import DateAxis
 from helios_desktop.qt.graphs.legend import Legend
@@ -28,7 +28,7 @@ class _Words(QGraphicsRectItem):
         draw_text(painter, 0, y, self._caption, look.theme.text_secondary, look.measures.body)
 
 
-def graph_picture(legend: Legend, caption: str) -> QImage:
+def graph_picture(legend: Legend, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen."""
     plot, area, look = Plot(None), legend.area, legend.look
     plot.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
@@ -44,6 +44,10 @@ def graph_picture(legend: Legend, caption: str) -> QImage:
     exporter: Any = ImageExporter(plot.scene())
     exporter.parameters()["width"] = round(plot.width() * plot.devicePixelRatioF())
     picture: QImage = exporter.export(toBytes=True)
+    if not table.isHidden():
+        with QPainter(picture) as painter:
+            painter.scale(plot.devicePixelRatioF(), plot.devicePixelRatioF())
+            table.render(painter, table.pos() - QPoint(0, plot.y()), QRegion(), QWidget.RenderFlag.DrawChildren)
     plot.hide()
     plot.deleteLater()
     return picture

@@ -21,6 +21,7 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
 
 _GAP_PX: Final = 8
+_MAX_NOTE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
 
@@ -74,7 +75,8 @@ class Plot(TimeView):
             self._rule(position, 0, pg.mkPen(look.theme.hairline))
         for marker in look.markers:
             # On the same pixel as its part in the lanes.
-            self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pg.mkPen(marker.colour))
+            pen = pg.mkPen(marker.colour, dash=[2, 3] if marker.text else None)
+            self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pen)
         self._draw_regions()
         self._draw_band()
         self._draw_lines()
@@ -137,7 +139,7 @@ class Plot(TimeView):
         if graph.definition.high < graph.axis.top:
             self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
-            colour, style = self._legend.pen_of(line)
+            colour, style = self._legend.pen_of(line.line)
             points = line.points
             is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
             parts = (
@@ -188,6 +190,9 @@ class Plot(TimeView):
         for band in label_order(look.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
             sides = label_sides(band, look.bands, scale, measure_text(band.text, look.measures.axis))
             self._label(band.text, look.label_colour(band), sides, rows)
+        for note in [marker for marker in look.markers if marker.text][-_MAX_NOTE_LABELS:]:
+            x = scale.x_of(note.at_ns)
+            self._label(note.text, theme.text_secondary, [(x, -1), (x, 1)], rows[::-1])
         if not graph.lines:
             return
         edges = [(0, 1), (area.width(), -1)]

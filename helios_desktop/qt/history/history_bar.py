@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from PySide6.QtCore import QElapsedTimer, QEvent, QPoint, QRect, QRectF, Qt
+from PySide6.QtCore import QElapsedTimer, QEvent, QPoint, QRect, QRectF, Qt, Signal
 from PySide6.QtGui import (
     QContextMenuEvent,
     QHelpEvent,
@@ -53,6 +53,8 @@ class HistoryBar(QWidget):
     Call `close_files` at the end.
     """
 
+    notes_read = Signal()
+
     def __init__(
         self, view: ViewContext, graph_range: Callable[[], Range], incidents: Callable[[], Sequence[Incident]]
     ) -> None:
@@ -82,6 +84,7 @@ class HistoryBar(QWidget):
         if self._loaded is not None and self._loaded.request.path != path:
             self._loaded = self._zoom = self._range = self._range_from = None
             self._drawn = ()
+            self.notes_read.emit()
         self._since_load.invalidate()
         self._show_if_useful()
 
@@ -202,6 +205,7 @@ class HistoryBar(QWidget):
         source = self._view.source
         if source is not None and loaded.request.path == source.history:
             self._loaded, self._drawn = loaded, ()
+            self.notes_read.emit()
             self.refresh()
 
     def _describe(self, at_ns: int) -> str:

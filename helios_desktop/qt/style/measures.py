@@ -22,7 +22,7 @@ class Measures(NamedTuple):
     header:    the area in the colour of the cluster's health, including the top bar
     node:      a tile in a single row of them
     gutter:    left of graphs, lanes and the list, for names, values and times
-    names:     right of the graphs, for the names of their lines
+    names:     right of the graphs, for their legends
     """
 
     axis: int = 11
@@ -37,12 +37,12 @@ class Measures(NamedTuple):
     button: int = 30
     gutter: int = 144
     inspector: int = 440
-    names: int = 112
+    names: int = 236
 
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 130)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 270)
 
 
 def measures_for(width: int) -> Measures:

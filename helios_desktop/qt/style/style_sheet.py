@@ -117,6 +117,8 @@ QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
+QTableView[kind="legend"] { border: none; }
+QTableView[kind="legend"]::item:focus { background: ${mark}; }
 QListView[kind="timeline"] { border: none; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }

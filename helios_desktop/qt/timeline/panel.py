@@ -301,7 +301,8 @@ class TimelinePanel(QWidget):
         elif not value:
             QTimer.singleShot(0, self, self.refresh)
 
-    def _follow_present(self) -> None:
+    def follow_present(self) -> None:
+        """Scroll to the newest rows, and keep them in view."""
         if not self._is_opening:
             if self._is_reading or ((row := self.rows.current) is not None and row.incident is not None):
                 self.rows.selectionModel().clear()
@@ -311,7 +312,7 @@ class TimelinePanel(QWidget):
         if self._view.is_paused:
             self._view.navigator.go_live()
         else:
-            self._follow_present()
+            self.follow_present()
 
     def _show_new_incidents(self) -> None:
         self._view.open_node(None)
@@ -367,7 +368,7 @@ class TimelinePanel(QWidget):
         rows.customContextMenuRequested.connect(self._show_menu)
         rows.copy_requested.connect(self._copier.text)
         rows.opened.connect(self._open_row)
-        view.navigator.present_requested.connect(self._follow_present)
+        view.navigator.present_requested.connect(self.follow_present)
         view.navigator.incident_opened.connect(self._select_incident)
         view.navigator.moved.connect(lambda: rows.viewport().update())
         view.notes_changed.connect(self._show_notes)

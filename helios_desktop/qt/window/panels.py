@@ -124,6 +124,7 @@ class Panels(QWidget):
             view.navigator.open_incident(row.incident)
             return
         self.selected = row.event
+        self.charts.pin(row.at_ns)
         self.inspector.show_event(row.event, row)
         self.side.open("inspector")
         if view.is_past_incident and story is not None and story.range_ns[0] <= row.at_ns <= story.range_ns[1]:
@@ -259,6 +260,7 @@ class Panels(QWidget):
 
     def _deselect(self) -> None:
         self.selected = None
+        self.charts.unpin()
         self.inspector.show_event(None)
 
     def _clear_selection(self) -> None:
@@ -331,6 +333,9 @@ class Panels(QWidget):
         self.charts.range.changed.connect(self.header.refresh)
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self.timeline.show_range)
+        self.charts.pinned.connect(self.timeline.scroll_to)
+        self.charts.reset.connect(self.timeline.follow_present)
+        self.history.notes_read.connect(lambda: self.charts.show_notes(self.history.notes))
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)
         self.timeline.row_opened.connect(self._open_row)

@@ -42,6 +42,14 @@ def labels(panel: GraphsPanel) -> set[str]:
     return {text for text, _place in panel.plots[0].labels}
 
 
+def legend(panel: GraphsPanel) -> list[list[str]]:
+    """Return the titles and the rows of the first graph's table."""
+    model = drawn(panel).tables[0].model()
+    columns = range(model.columnCount())
+    rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
+    return [[model.headerData(at, Qt.Orientation.Horizontal) for at in columns], *rows]
+
+
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
     found = graph(panel, key).reading
     return found.value.replace(NBSP, " "), " ".join(found.detail.split())

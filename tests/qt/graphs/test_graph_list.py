@@ -12,6 +12,8 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
+from tests.qt.graphs.driver import place
+from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.slow(keep_every=3)
@@ -151,3 +153,17 @@ async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt
 
 async def test_term_and_messages_are_not_listed(window: MainWindow) -> None:
     assert [one.title for one in window.panels.graph_list.graphs.rows][-2:] == ["More graphs", "Lag"]
+
+
+async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: Story, until: Until) -> None:
+    timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
+    for number in range(30):
+        report(live, 1)
+        live.frame("node1", "error", {"message": f"failure {'x' * number}"})
+    window.pacer.refresh()
+    bar = timeline.rows.verticalScrollBar()
+    await until(lambda: bar.maximum() > 0)
+    user.click(charts, place(charts, early_s))
+    await until(lambda: bar.value() > bar.maximum() / 2)
+    user.press(charts, "0")
+    await until(lambda: bar.value() == 0)

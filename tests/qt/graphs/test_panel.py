@@ -28,7 +28,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
+from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -37,7 +37,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, labels, place, reading, run
+from tests.qt.graphs.driver import NBSP, drawn, graph, labels, legend, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, show, view_of
@@ -54,7 +54,7 @@ def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live
     show(view, live.monitor)
     assert reading(panel) == ("4 ms", "slowest follower")
     assert reading(panel, "commit_rate") == ("1 /s", "index 104 247")
-    assert f"Latency p99 4{NBSP}ms, slowest follower, node2 4{NBSP}ms, node3 2" in drawn(panel).accessibleDescription()
+    assert f"Latency p99 4{NBSP}ms, slowest follower" in drawn(panel).accessibleDescription()
 
 
 def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -135,7 +135,7 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
         panel.refresh()
         assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
-    assert "node-1" in [line.line.name for line, _y in drawn(panel).drawn[0].names]
+    assert legend(panel)[1][:2] == ["node-1", "leader"]
     graph(panel).isolated = "node-1"
     panel.redraw()
     assert not list(graph(panel).gaps(())), "no data is missing while it leads"
@@ -270,31 +270,6 @@ def test_graph_of_an_open_node_has_a_menu(
     texts = [action.text() for action in actions.menu(graph(panel, "lag")).actions()]
     assert "Copy as data" in texts
     assert "Move up" not in texts, "the graphs of a node are not selected"
-
-
-def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
-    run(live, 10)
-    show(view, live.monitor)
-    drawn(panel)
-    actions.show_table()
-    dialog = drawn(panel).findChild(ValuesDialog)
-    assert isinstance(dialog, ValuesDialog)
-    model = dialog.table.model()
-    assert model is not None
-    columns = [str(model.headerData(at, Qt.Orientation.Horizontal)) for at in range(model.columnCount())]
-    assert {"Time (UTC)", "node1", "Latency p99 node2", "Latency p99 node3", "Commits"} <= set(columns)
-    assert model.index(0, 0).data() == "2023-11-14 22:13:30"
-    assert model.index(0, columns.index("Latency p99 node2")).data() == f"4{NBSP}ms"
-
-
-def test_table_reads_the_values_of_each_graph_once(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
-) -> None:
-    run(live, 10)
-    show(view, live.monitor)
-    with mock.patch.object(GraphRow, "values", autospec=True, side_effect=GraphRow.values) as values:
-        actions.show_table()
-    assert values.call_count == len(drawn(panel).graphs)
 
 
 def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
@@ -536,15 +511,6 @@ def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
     user.choose_in(actions.menu(row), text)
 
 
-def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 10)
-    show(view, live.monitor)
-    for expected in ({"node3"}, {"node2", "node3"}):
-        y = next(y for line, y in drawn(panel).drawn[0].names if line.line.name == "node3")
-        QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(panel.width() - 50, round(y)))
-        assert {line.line.name for line in graph(panel).lines} == expected
-
-
 def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     show(view, live.monitor)
     before, at = drawn(panel).scale, panel.axis_area.center().toPoint()
@@ -600,13 +566,6 @@ def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live:
     show(panel.view, live.monitor)
     panel.range.select(START_S, START_S + 10)
     assert listed_graphs(drawn(panel))[0].hint == "Values at 22:13:30"
-
-
-def test_name_of_a_single_line_is_at_its_end(panel: GraphsPanel, live: Story) -> None:
-    run(live, 30)
-    show(panel.view, live.monitor)
-    legend = drawn(panel).drawn[1]
-    assert legend.names[0][1] == pytest.approx(legend.area.bottom() - legend.area.height() / legend.graph.axis.top)
 
 
 @pytest.mark.parametrize("cause", ["term", "lag", "lag latency", "term latency"])

@@ -144,7 +144,7 @@ def test_no_label_stands_at_another_band() -> None:
 
 
 @given(st.lists(st.floats(-20, 120), max_size=7))
-def test_names_of_lines_are_apart_and_beside_their_graph(wanted: list[float]) -> None:
+def test_spread_marks_are_apart_and_within_their_room(wanted: list[float]) -> None:
     places = spread(sorted(wanted), 16, 0, 100)
     assert len(places) == len(wanted)
     assert all(0 <= place <= 100.001 for place in places)

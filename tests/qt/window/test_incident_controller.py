@@ -67,7 +67,7 @@ async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedSto
     await heal(made)
     await written(made.story, until)
     show(window.view, made.story.monitor)
-    window.panels.charts.show_graphs(["term"])
+    window.panels.charts.show_graphs(["lag"])
     await visit(window, incident, until)
     return made
 
@@ -83,7 +83,8 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
     assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
-    assert panels.charts.shown_keys != ["term"]
+    assert panels.charts.shown_keys != ["lag"]
+    assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
     panels.why.copy_text()
     assert QGuiApplication.clipboard().text().startswith(story.title)
@@ -100,7 +101,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     assert window.view.source is past.story.monitor
     assert (window.view.incident, window.view.is_paused) == (None, False)
     assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
-    assert (panels.charts.shown_keys, panels.charts.range.selected) == (["term"], None)
+    assert (panels.charts.shown_keys, panels.charts.range.selected) == (["lag"], None)
 
 
 @pytest.mark.slow

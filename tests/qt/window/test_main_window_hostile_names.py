@@ -62,7 +62,6 @@ async def test_no_name_is_taken_for_markup(
     graphs.selection.show(list(graphs.selection.titles))
     choose_action(window.commands["verdict.why"])
     click_row(timeline.rows, timeline.model.index(0, 0))
-    window.panels.graph_actions.show_table()
     assert [text for text in as_markup(window) if PICTURE in text] == []
     window.close()
     await window.shut_down()

@@ -11,7 +11,6 @@ from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
-from tests.qt.user import choose_action
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -54,8 +53,8 @@ async def test_graphs_can_be_read_as_a_table(
     window.show()
     show(window.view, recorded.monitor)
     await until(lambda: bool(window.panels.history.accessibleDescription()))
-    choose_action(window.commands["graphs.table"])
-    (table,) = (table for table in window.findChildren(QTableView) if table.isVisible())
+    await until(lambda: any(table.isVisible() for table in window.panels.charts.tables))
+    table = next(table for table in window.findChildren(QTableView) if table.isVisible())
     assert table.accessibleName()
     await until(lambda: table.model().rowCount() > 0)
     await window.shut_down()

@@ -26,7 +26,6 @@ from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
-from helios_desktop.qt.graphs.actions import ValuesDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
@@ -313,5 +312,4 @@ SHOWN: Final = (
     Panel(DIALOGS, "Incident report", SaveDialog, _opened("recording.report", SaveDialog), frozenset({"live"})),
     Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
     Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),
-    Panel(DIALOGS, "Values", ValuesDialog, _opened("graphs.table", ValuesDialog), SOME),
 )

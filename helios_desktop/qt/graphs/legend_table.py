@@ -1,0 +1,142 @@
+"""The table at the right of a graph: the value of each line, its usual value, and its peak."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from PySide6.QtCore import QRect, QSize, Qt, Signal
+from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixmap
+from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
+
+from helios_desktop.core.graphs.graph import LegendRow
+from helios_desktop.qt.graphs.legend import Legend
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.labels import plain_tip
+from helios_desktop.qt.widgets.painting import fit_name, measure_text
+
+STROKE_PX: Final = 14
+_COLUMNS: Final = ("at the end", "0000000", "0000000")
+"""The columns of values have room for these texts at least."""
+_PADDING_PX: Final = 9
+_BOLD: Final = QFont.Weight.DemiBold
+
+
+def values_px(font_px: int) -> list[int]:
+    """Return the widths of the columns after the names."""
+    return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
+
+
+class LegendTable(QTableWidget):
+    """A click on a row, or Enter, isolates its line. Rows without room are counted, and can be scrolled to."""
+
+    isolated = Signal()
+
+    def __init__(self, parent: QWidget) -> None:
+        super().__init__(0, 1 + len(_COLUMNS), parent)
+        self._rows: Sequence[LegendRow] = ()
+        self._scrolled_for = (0, 0)
+        self.setProperty("kind", "legend")
+        self.setShowGrid(False)
+        self.setWordWrap(False)
+        self.setTabKeyNavigation(False)
+        self.setIconSize(QSize(STROKE_PX, 2))
+        self.setEditTriggers(self.EditTrigger.NoEditTriggers)
+        self.setSelectionMode(self.SelectionMode.NoSelection)
+        self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+        self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self.verticalHeader().hide()
+        self.verticalHeader().setMinimumSectionSize(1)
+        self.horizontalHeader().setDefaultAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
+        self.horizontalHeader().setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
+        self.horizontalHeader().setSectionResizeMode(0, QHeaderView.ResizeMode.Stretch)
+        self.horizontalHeader().setSectionsClickable(False)
+        self.cellClicked.connect(self._isolate)
+
+    def show_rows(self, legend: Legend, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
+        """Show the `current` values of a graph under the title `when`, in this place of the parent."""
+        self._graph, px = legend.graph, legend.look.measures.axis + 1
+        self._rows = rows = legend.graph.legend_rows(leader)
+        row_px = ui_font(px).pixelSize() + 5
+        fitting = place.height() // row_px - 1
+        self.setAccessibleName(f"Values of {legend.graph.definition.title}")
+        count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
+        self.setHorizontalHeaderLabels([count, when, "usually", "peak"])
+        header = self.horizontalHeader()
+        sheet = f"QHeaderView::section {{ padding: 0 1px; font-size: {ui_font(px - 1).pixelSize()}px; }}"
+        if header.styleSheet() != sheet:  # with a style sheet, sections ignore the font of their header
+            header.setStyleSheet(sheet)
+        header.setFixedHeight(row_px)
+        header.setVisible(has_titles or bool(count))
+        self.verticalHeader().setDefaultSectionSize(row_px)
+        self.setRowCount(len(rows))
+        top = place.top() + (8 if header.isHidden() else 0)
+        self.setGeometry(place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + (not header.isHidden())))
+        self.show()
+        texts = [_texts(legend, row) for row in rows]
+        for column, width in enumerate(values_px(px)):
+            widest = max(measure_text(line[column], px, _BOLD) for line in texts)
+            title_px = 0 if column else measure_text(when, px - 1)
+            self.setColumnWidth(column + 1, max(width, round(max(widest, title_px)) + _PADDING_PX))
+        highest = max(range(len(rows)), key=lambda at: rows[at].peak or 0, default=-1)
+        for number, row in enumerate(rows):
+            self._show_row(legend, number, row, px, is_highest=number == highest and len(rows) > 1)
+        if (highest, fitting) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
+            self._scrolled_for = highest, fitting
+            self.updateGeometries()  # the scroll bar does not know the new rows yet
+            self.scrollTo(self.model().index(highest, 0))
+
+    def _show_row(self, legend: Legend, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
+        graph, look, theme = legend.graph, legend.look, legend.look.theme
+        colour, stroke = legend.pen_of(row.line)
+        is_hidden = graph.isolated not in (None, row.line.name)
+        has_stroke = any(member.stroke != "solid" for member in look.colours.values()) and row.line.is_member
+        room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (STROKE_PX + 4) * has_stroke
+        statistic = row.line.name.removeprefix(row.line.member)
+        name = fit_name(look.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
+        values = (row.value, row.usual, row.peak)
+        texts = [name + statistic, *_texts(legend, row)]
+        for column, (text, value) in enumerate(zip(texts, (None, *values), strict=True)):
+            if (item := self.item(number, column)) is None:
+                self.setItem(number, column, item := QTableWidgetItem())
+                side = Qt.AlignmentFlag.AlignRight if column else Qt.AlignmentFlag.AlignLeft
+                item.setTextAlignment(side | Qt.AlignmentFlag.AlignVCenter)
+            ink = (
+                theme.text_tertiary if value is None else theme.warning if value > graph.definition.high else theme.text
+            )
+            item.setText(text)
+            item.setFlags(Qt.ItemFlag.ItemIsEnabled if self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
+            item.setForeground(theme.text_tertiary if is_hidden else ink if column else QColor(colour.rgb()))
+            item.setFont(ui_font(px, _BOLD if is_highest and column == len(values) else QFont.Weight.Normal))
+            item.setToolTip(plain_tip(text if column else row.line.name))
+            if not column:
+                item.setData(Qt.ItemDataRole.AccessibleTextRole, row.line.name)
+                item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
+
+    def _can_isolate(self, row: LegendRow) -> bool:
+        return row.peak is not None and len(self._graph.all_lines) > 1
+
+    def _isolate(self, number: int) -> None:
+        if self._can_isolate(row := self._rows[number]):
+            self._graph.isolated = None if row.line.name == self._graph.isolated else row.line.name
+            self.isolated.emit()
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Isolate the line of the current row."""
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space) and self.currentRow() >= 0:
+            self._isolate(self.currentRow())
+        else:
+            super().keyPressEvent(event)
+
+
+def _texts(legend: Legend, row: LegendRow) -> list[str]:
+    text = legend.graph.definition.value_text
+    value, *others = ("\N{EN DASH}" if one is None else text(one) for one in (row.value, row.usual, row.peak))
+    return ["leader" if row.is_leader else value, *others]
+
+
+def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:
+    picture = QPixmap(STROKE_PX, 2)
+    picture.fill(Qt.GlobalColor.transparent)
+    with QPainter(picture) as painter:
+        painter.setPen(QPen(colour, 1, stroke))
+        painter.drawLine(0, 1, STROKE_PX, 1)
+    return QIcon(picture)

@@ -1,0 +1,80 @@
+"""The table beside a graph, the pinned time, and notes."""
+
+import pytest
+
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run
+from tests.qt.recordings import go_on
+from tests.qt.scene import NS, START_S, Story, show
+
+pytestmark = pytest.mark.slow(keep_every=2)
+
+
+@pytest.fixture
+def spike(panel: GraphsPanel, live: Story) -> None:
+    """Let node2 be slow from second 31 to 40."""
+    for seconds, p99_ms in ((30, 4.0), (10, 400.0), (20, 4.0), (1, 5.0)):
+        run(live, seconds, p99_ms)
+    show(panel.view, live.monitor)
+
+
+@pytest.mark.usefixtures("spike")
+def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) -> None:
+    assert legend(panel) == [
+        ["", "at the end", "usually", "peak"],
+        ["node1", "leader", "\N{EN DASH}", "\N{EN DASH}"],
+        ["node2", "5 ms", "4 ms", "400 ms"],
+        ["node3", "2 ms", "2 ms", "2 ms"],
+    ]
+    panel.range.select(START_S + 32, START_S + 38)
+    assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
+    panel.range.select(START_S + 5, START_S + 25)
+    assert legend(panel)[2] == ["node2", "4 ms", "4 ms", "4 ms"]
+
+
+@pytest.mark.usefixtures("spike")
+def test_click_or_enter_on_a_name_isolates_its_line(panel: GraphsPanel) -> None:
+    table = drawn(panel).tables[0]
+    user.click_row(table, table.model().index(2, 0))
+    assert [line.line.name for line in graph(panel).lines] == ["node3"]
+    table.setFocus()
+    user.press(panel, "Return")
+    assert [line.line.name for line in graph(panel).lines] == ["node2", "node3"]
+
+
+def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: GraphsPanel, live: Story) -> None:
+    user.point(panel)  # a table under the pointer does not scroll by itself
+    names = [f"node{number}" for number in range(2, 12)]
+    for _second in range(3):
+        go_on(live, 1)
+        usual = {"count": 9, "avg_value_ms": 1, "min_value_ms": 1, "max_value_ms": 99, "p50_value_ms": 1}
+        stats = {name: usual | {"p90_value_ms": 1, "p99_value_ms": 90 if name == "node11" else 2} for name in names}
+        peers = {name: {"peer_id": name, "append_entries": one} for name, one in stats.items()}
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats["node2"]}, "peers": peers})
+    show(panel.view, live.monitor)
+    titles, *rows = legend(panel)
+    assert [row[0] for row in rows] == ["node1", *names]
+    assert titles[0] == "6 of 11"
+    table = panel.tables[0]
+    assert table.viewport().rect().contains(table.visualRect(table.model().index(10, 0)))
+
+
+@pytest.mark.usefixtures("spike")
+def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: Story) -> None:
+    user.click(panel, place(panel, START_S + 35.5))
+    user.point(panel.tables[0])
+    run(live, 5)
+    panel.refresh()
+    titles, _leader, slow, _other = legend(panel)
+    assert (titles[1], slow[1]) == ("at 22:13:55", "400 ms")
+    user.press(panel, "Esc")
+    assert legend(panel)[2][1] == "4 ms"
+
+
+@pytest.mark.usefixtures("spike")
+def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
+    panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)])
+    assert "switch replaced" in labels(panel)
+    assert panel.tip_at(place(panel, START_S + 20).toPointF()) == "switch replaced"
