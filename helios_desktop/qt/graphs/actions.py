@@ -128,8 +128,8 @@ class GraphActions:
             menu.addAction("Remove graph", partial(self._panel.toggle, key)).setEnabled(len(shown) > 1)
             menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
-        menu.addAction("Copy as picture", partial(self.copy_picture, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
+        menu.addAction("Copy as picture", partial(self.copy_picture, graph))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
 
     def _save_table(self, graph: GraphRow) -> None:
