@@ -48,7 +48,7 @@ class RecordedRange:
         """Add the recorded samples to these curves."""
         blocks = [block for run in recorded_runs(self.reader, *self.span) for block in run.blocks]
         for done, block in enumerate(blocks, 1):
-            series = series_of(reversed(block()))
+            series, _is_reduced = series_of(reversed(block()))
             for graph in curves:
                 graph.add(series)
             job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * done / len(blocks))

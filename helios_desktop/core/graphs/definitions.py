@@ -36,6 +36,7 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -50,6 +51,7 @@ WAL_FSYNC: Final = "wal_fsync"
 RPC_RANGE: Final = "latency:"
 """The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
 _APPEND_ENTRIES: Final = "append_entries"
+_ALL_RPCS: Final = "all RPCs"
 _BOTH: Final = "p50 and p99"
 _STATISTICS: Final = {
     "p99": "99th percentile of the last 100 RPCs",
@@ -193,34 +195,45 @@ def standard_graphs() -> list[GraphDefinition]:
     ]
 
 
-def latency_choices(keys: Collection[SeriesKey]) -> dict[str, list[str]]:
+def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
     """Return the statistics that these series have for each kind of RPC. The first of each is the default."""
-    found: dict[str, set[str]] = {}
-    for key in keys:
-        if key.kind in ("peer", "rpc"):
-            found.setdefault(_rpc_of(key), set()).add(key.stat)
-    choices = {
-        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats.issuperset(name.split(" and "))]
-        for rpc, stats in sorted(found.items())
-    }
+    choices: dict[str, list[str]] = {}
+    for title, rpc in _percentile_rpcs(keys, state).items():
+        stats = {key.stat for key in keys if key.kind in ("peer", "rpc") and _rpc_of(key) == rpc}
+        choices[title] = [name for name in _STATISTICS if stats.issuperset(name.split(" and "))]
     for rpc, graph in zip(range_rpcs(keys), range_graphs(keys), strict=True):
-        names = [line.name for line in graph.lines(keys, ClusterState())]
+        names = [line.name for line in graph.lines(keys, state)]
         choices.setdefault(rpc, [", ".join(RANGE_STATS), *names])
     return choices
 
 
-def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
+def latency_graph(keys: Collection[SeriesKey], state: ClusterState, rpc: str, statistic: str) -> GraphDefinition:
     """Return the latency graph for one of the `latency_choices`."""
-    kind = "" if rpc == _APPEND_ENTRIES else rpc
+    rpcs = _percentile_rpcs(keys, state)
     whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
-    if whole is None or any(key.kind in ("peer", "rpc") and _rpc_of(key) == kind for key in keys):
-        return _percentile_graph(kind, statistic)
+    if whole is None or rpc in rpcs:
+        return _percentile_graph(rpcs.get(rpc, ""), statistic)
+    wanted = (statistic, "interval mean") if statistic == "avg" else (statistic,)  # one continues the other
 
-    def lines(known: Collection[SeriesKey], state: ClusterState) -> Sequence[GraphLine]:
-        found = whole.lines(known, state)
-        return [line for line in found if line.name == statistic] or found
+    def lines(known: Collection[SeriesKey], known_state: ClusterState) -> Sequence[GraphLine]:
+        found = whole.lines(known, known_state)
+        return [line for line in found if line.name in wanted] or found
 
-    return replace(whole, key=LATENCY, title=whole.full_title, lines=lines)
+    caption = f"{rpc}, as the gateway sends it" if statistic in ("min", "max") else whole.caption
+    return replace(whole, key=LATENCY, title=whole.full_title, lines=lines, caption=caption)
+
+
+def _percentile_rpcs(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, str]:
+    """Return each `_rpc_of` these series by its title.
+
+    The series of AppendEntries have the mix of all kinds instead, while the leader reports no more than that.
+    """
+    leaders = [observer for observer in state.observers.values() if observer.report.has_role(Role.LEADER)]
+    reports = (observer.report.latency for observer in leaders or state.observers.values())
+    peers = [peer for report in reports if report for peer in (report.value.peers or {}).values()]
+    is_mix = any(peer.aggregated and not peer.append_entries for peer in peers)
+    rpcs = sorted({_rpc_of(key) for key in keys if key.kind in ("peer", "rpc")})
+    return {rpc or (_ALL_RPCS if is_mix else _APPEND_ENTRIES): rpc for rpc in rpcs}
 
 
 def _percentile_graph(rpc: str, statistic: str) -> GraphDefinition:

@@ -224,12 +224,6 @@ class GraphRow:
         usual = before if len(before) else after[1:]  # the first sample after that time can still sum up a part of it
         return median(evenly_spread(usual)) if len(usual) else math.nan
 
-    def values(self) -> Iterator[tuple[float, str, float]]:
-        """Yield all visible samples: seconds since the epoch, line, value."""
-        for line in self.lines:
-            for at_s, value in zip(line.visible.times_s.tolist(), line.visible.values.tolist(), strict=True):
-                yield at_s, line.line.name, value
-
     def gaps(self, bands: Sequence[Span]) -> Iterator[Span]:
         """Yield the times without data in seconds, except those that a band or a subscription explains."""
         scale, end_s = self.data.scale, self.data.end_s

@@ -26,10 +26,14 @@ class IncidentMark(NamedTuple):
 
 
 class Period(NamedTuple):
-    """The data for the time from `since_ns` to `until_ns`."""
+    """The data for the time from `since_ns` to `until_ns`.
+
+    is_reduced: there was no room for all samples, so the older ones are only extremes
+    """
 
     since_ns: int
     until_ns: int
     state: ClusterState
     series: SeriesSource
     incidents: tuple[IncidentMark, ...]
+    is_reduced: bool = False

@@ -127,19 +127,19 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
     periods: list[Period] = []
     room = MAX_BYTES
     for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
-        series = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
+        series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
         room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
         within = replace(_INCIDENTS, since_ns=first_ns, until_ns=end_ns)
         events = ((number, reader.event(number)) for number in reversed(latest_events(reader, within, _MAX_INCIDENTS)))
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
-        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _incidents_of(events)))
+        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _incidents_of(events), is_reduced))
     return periods
 
 
-def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> dict[SeriesKey, Samples]:
+def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[SeriesKey, Samples], bool]:
     """Return the series in successive checkpoints, which are given newest first. What is damaged is left out.
 
-    room: after so many bytes, only the extremes of each checkpoint are kept
+    room: after so many bytes, only the extremes of each checkpoint are kept. The second result says if that happened
     """
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     for row in rows:
@@ -154,7 +154,7 @@ def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> dict[SeriesKe
         with suppress(ValueError):
             times_s, values, breaks_s = arrays_of(tails.pop(key)[::-1])
             series[key] = Samples(times_s, values, np.array(breaks_s))
-    return series
+    return series, room < 0
 
 
 def _incidents_of(events: Iterable[tuple[int, Event | None]]) -> tuple[IncidentMark, ...]:

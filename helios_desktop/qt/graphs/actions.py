@@ -1,9 +1,8 @@
 """What the user can do with graphs: select, copy and save them."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 from PySide6.QtCore import QBuffer, QPoint, QPointF, Qt
 from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
@@ -27,27 +26,6 @@ from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-
-Cell = tuple[float, str, str]
-"""Seconds since the epoch, column, text."""
-
-
-class ValueTable(NamedTuple):
-    """Rows with a time and a text per column, oldest first. The text is "" if there is no value at that time."""
-
-    columns: tuple[str, ...]
-    rows: Sequence[tuple[float, tuple[str, ...]]]
-
-
-def table_of(cells: Iterable[Cell]) -> ValueTable:
-    """Return the values as a table with a row per time. Columns are in the order in which they appear."""
-    rows: dict[float, dict[str, str]] = {}
-    columns: dict[str, None] = {}
-    for at_s, column, text in cells:
-        columns[column] = None
-        rows.setdefault(at_s, {})[column] = text
-    filled = [(at_s, tuple(row.get(column, "") for column in columns)) for at_s, row in sorted(rows.items())]
-    return ValueTable(tuple(columns), filled)
 
 
 class GraphActions:
@@ -211,6 +189,8 @@ class GraphActions:
     def _table(self, graph: GraphRow, separator: str) -> Callable[[], str]:
         times, title = clock_style(self._panel.view.times), graph.definition.full_title
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
+        if any(period.is_reduced for period in graph.data.periods):
+            unit += " [older rows can be only extremes: select a shorter range for all samples]"
         columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
         return partial(graph_table, columns, times, separator)
 

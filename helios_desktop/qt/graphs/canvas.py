@@ -418,7 +418,9 @@ class GraphCanvas(QWidget):
         explained: set[str] = set()
         for graph in self.graphs:
             graph.update(self.data)
-            if graph.absence and graph.absence in explained:
+            if graph.absence and self._history.is_loading:
+                graph.absence = "Loading…"
+            elif graph.absence and graph.absence in explained:
                 graph.absence = "No data"
             explained.add(graph.absence)
         if self._plot_px != width:  # the names of other lines need another width

@@ -117,3 +117,4 @@ class History:
 
     def _fail(self, _error: Exception) -> None:
         self.is_loading = False
+        self._changed()

@@ -105,11 +105,11 @@ class GraphSelection:
     def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
         found = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
-        self.latencies, choice = latency_choices(keys), self._choice
+        self.latencies, choice = latency_choices(keys, state), self._choice
         self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")
         statistics = self.latencies.get(self.rpc) or ["p99"]
         self.statistic = choice.statistic if choice.statistic in statistics else statistics[0]
-        found[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
+        found[LATENCY] = latency_graph(keys, state, self.rpc, self.statistic)
         # A source that measures the disks of the members does not measure the RPCs between them.
         self.latency = WAL_FSYNC if WAL_FSYNC in found and not self.latencies else LATENCY
         for key in self.graphs.keys() - self.standard - found.keys():

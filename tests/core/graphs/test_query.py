@@ -146,4 +146,5 @@ def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkey
     rates = period.series.get(RATE)
     assert rates is not None
     assert len(rates.values) < 35
+    assert period.is_reduced
     assert (rates.values.min(), rates.values.max()) == (5, 900)

@@ -37,6 +37,15 @@ def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
     return drawn(panel).selection.graphs[key]
 
 
+def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, float]]:
+    """Return all visible samples: seconds since the epoch, line, value."""
+    return [
+        (at_s, shown.line.name, value)
+        for shown in graph(panel, key).lines
+        for at_s, value in zip(shown.visible.times_s.tolist(), shown.visible.values.tolist(), strict=True)
+    ]
+
+
 def labels(panel: GraphsPanel) -> set[str]:
     drawn(panel)._load_pyqtgraph()
     return {text for text, _place in panel.plots[0].labels}

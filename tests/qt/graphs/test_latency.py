@@ -8,7 +8,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.view import ViewContext
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, latency_report, run
+from tests.qt.graphs.driver import drawn, graph, latency_report, run, samples
 from tests.qt.recordings import go_on
 from tests.qt.scene import Story, show
 
@@ -35,7 +35,7 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
     assert entries(drawn(panel).rpc_menu) == ["append_entries", "request_vote"]
     user.press(panel, "Up, Shift+Tab, Down")
     assert graph(panel).definition.title == "request_vote p99"
-    assert max(value for _at_s, _name, value in graph(panel).values()) == 40
+    assert max(value for _at_s, _name, value in samples(panel)) == 40
 
 
 def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: Story) -> None:
@@ -50,6 +50,31 @@ def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: Story)
     panel.statistic_menu.setFocus()
     user.press(panel, "End")
     assert graph(panel).current == {"max": 10}
+
+
+def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: Story) -> None:
+    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
+    peers = {"node2": {"peer_id": "node2", "aggregated": stats | {"p99_value_ms": 7}}}
+    go_on(live, 1)
+    live.frame("node1", "latency", {"aggregated": {"": stats, "append_entries": stats}, "peers": peers})
+    show(panel.view, live.monitor)
+    assert entries(drawn(panel).rpc_menu) == ["all RPCs", "append_entries", ""]
+    for rpc, current in ("all RPCs", {"node2": 7}), ("append_entries", {"avg": 2.5, "min": 1, "max": 10}):
+        panel.choose_latency(rpc, "p99")
+        assert graph(panel).current == current
+
+
+def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: Story) -> None:
+    for count in range(1, 9):
+        go_on(live, 1)
+        stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 10}
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+    show(panel.view, live.monitor)
+    panel.choose_latency("append_entries", "avg")
+    assert graph(panel).current["interval mean"] == pytest.approx(2.5001)
+    assert "mean between" in graph(panel).definition.caption
+    panel.choose_latency("append_entries", "max")
+    assert "mean between" not in graph(panel).definition.caption
 
 
 def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:

@@ -37,7 +37,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, labels, legend, place, reading, run
+from tests.qt.graphs.driver import NBSP, drawn, graph, labels, legend, place, reading, run, samples
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, show, view_of
@@ -112,7 +112,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     run(live, 90)
     show(view, live.monitor)
     assert reading(panel) == ("Off", "")
-    assert max(graph(panel).values())[0] <= START_S + 20
+    assert max(samples(panel))[0] <= START_S + 20
     assert "You turned off Latency at 22:13:40." in labels(panel)
     picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
@@ -150,7 +150,7 @@ def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
     cluster.down, lost_s = frozenset({"node-1"}), cluster.story.now_s
     cluster.run(40)
     show(view, cluster.story.monitor)
-    assert max(at_s for at_s, name, _value in graph(panel).values() if name == "node-1") < lost_s + 5
+    assert max(at_s for at_s, name, _value in samples(panel) if name == "node-1") < lost_s + 5
     assert graph(panel).current.keys() == {"node-2"}
 
 
@@ -174,7 +174,7 @@ async def test_lanes_and_graphs_show_earlier_sessions(
 ) -> None:
     show(view, recorded.monitor)
     # The first session ended a minute before this one began.
-    await until(lambda: min(graph(panel, "commit_rate").values())[0] < START_S + 30)
+    await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
     leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
     assert (leaders[0], leaders[-1]) == ("node1", "node2")
     assert drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
@@ -207,7 +207,7 @@ def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewCon
     view.open_node("node2")
     assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
     assert [one.definition.title for one in drawn(panel).graphs] == ["Lag", "Latency p99"]
-    assert {name for _at_s, name, _value in graph(panel, "lag").values()} == {"node2"}
+    assert {name for _at_s, name, _value in samples(panel, "lag")} == {"node2"}
     view.open_node("node1")  # the leader
     assert [one.definition.key for one in drawn(panel).graphs] == ["latency", "commit_rate"]
 
@@ -304,6 +304,16 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     assert "the disk is full" in box.text()
     assert path.read_text() == "precious"
     box.close()
+
+
+def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: Story, actions: GraphActions, qtbot: QtBot) -> None:
+    run(live, 3)
+    show(panel.view, live.monitor)
+    shown = graph(panel)
+    shown.update(shown.data._replace(periods=[period._replace(is_reduced=True) for period in shown.data.periods]))
+    with qtbot.waitSignal(QGuiApplication.clipboard().dataChanged):
+        actions.copy_data(shown)
+    assert "only extremes" in QGuiApplication.clipboard().text().splitlines()[0]
 
 
 def test_graph_is_copied_as_data_and_as_picture(
@@ -407,6 +417,9 @@ async def test_live_graphs_have_all_samples_of_yesterday(panel: GraphsPanel, tmp
     run(today, 10)
     await written(today, until)
     show(panel.view, today.monitor)
+    absences: set[str] = set()
+    panel.updated.connect(lambda: absences.add(panel.graphs[0].absence))
+    await until(lambda: panel.known_s[0] < START_S + 60)
     for until_s, count_of_samples in (START_S + 60, 41), (today.now_s, 51):
         panel.range.select(START_S, until_s)
         await until(lambda: bool(graph(panel).lines))
@@ -415,6 +428,7 @@ async def test_live_graphs_have_all_samples_of_yesterday(panel: GraphsPanel, tmp
         assert (len(values), values.max()) == (count_of_samples, 900)
         panel.point((START_S + 21) * NS)
         assert max(graph(panel).current.values()) == 900
+    assert absences == {"Loading…", ""}
     panel.close_files()
     await today.monitor.close_recording()
 
@@ -493,7 +507,7 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
     assert disk.reading.value.startswith("≈")
     assert disk.reading.point is not None
-    assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
+    assert disk.reading.point[1] == max(value for _at_s, _name, value in samples(panel, "wal_fsync"))
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
     assert {"Log scale", f"slow above 128{NBSP}ms"} <= labels(panel)

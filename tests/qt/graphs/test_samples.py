@@ -30,7 +30,6 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.actions import table_of
 
 
 def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:
@@ -207,12 +206,6 @@ def test_line_is_split_where_it_crosses_a_level() -> None:
     low, high = split_at(polyline(series([0.0, 4.0, 0.0]), 990, 1100, 800), 1)
     assert (low.x.tolist(), low.joins.tolist()) == ([1000, 1000.25, 1001.75, 1002], [True, False, True, False])
     assert high.y.tolist() == [1, 4, 1]
-
-
-def test_values_at_one_time_share_a_row() -> None:
-    table = table_of([(2.0, "b", "1"), (1.0, "a", "2"), (2.0, "a", "3")])
-    assert table.columns == ("b", "a")
-    assert table.rows == [(1.0, ("", "2")), (2.0, ("1", "3"))]
 
 
 def test_series_start_no_later_than_the_observation_of_their_first_sample() -> None:

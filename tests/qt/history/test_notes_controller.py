@@ -180,6 +180,14 @@ async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindo
     await until(is_marked)
 
 
+async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow, until: Until) -> None:
+    await noted(window, "the lease expired", until)
+    charts = window.panels.charts
+    await until(lambda: [note.text for note in charts.notes] == ["the lease expired"])
+    show(window.view, Story().monitor)
+    assert not charts.notes
+
+
 async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
     show(window.view, Story().monitor)
     press(window, "Ctrl+B")
