@@ -22,7 +22,7 @@ class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an
     """The export was cancelled, and nothing was written."""
 
     def __init__(self) -> None:
-        super().__init__("Export cancelled; no file was written.")
+        super().__init__("Cancelled; no file was written.")
 
 
 class AtomicFile:

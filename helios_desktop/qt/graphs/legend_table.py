@@ -61,9 +61,6 @@ class LegendTable(QTableWidget):
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
         self.setHorizontalHeaderLabels([count, when, "usually", "peak"])
         header = self.horizontalHeader()
-        sheet = f"QHeaderView::section {{ padding: 0 1px; font-size: {ui_font(px - 1).pixelSize()}px; }}"
-        if header.styleSheet() != sheet:  # with a style sheet, sections ignore the font of their header
-            header.setStyleSheet(sheet)
         header.setFixedHeight(row_px)
         header.setVisible(has_titles or bool(count))
         self.verticalHeader().setDefaultSectionSize(row_px)
@@ -104,7 +101,7 @@ class LegendTable(QTableWidget):
             )
             item.setText(text)
             item.setFlags(Qt.ItemFlag.ItemIsEnabled if self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
-            item.setForeground(theme.text_tertiary if is_hidden else ink if column else QColor(colour.rgb()))
+            item.setForeground(theme.text_tertiary if is_hidden else ink if column else QColor(colour.name()))
             item.setFont(ui_font(px, _BOLD if is_highest and column == len(values) else QFont.Weight.Normal))
             item.setToolTip(plain_tip(text if column else row.line.name))
             if not column:

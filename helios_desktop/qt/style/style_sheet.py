@@ -115,6 +115,7 @@ QTableView, QTreeView, QListView, QPlainTextEdit, QTextEdit {
 }
 QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
+QTableView[kind="legend"] QHeaderView::section { padding: 0 1px; font-size: ${small}px; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
 QTableView[kind="legend"] { border: none; }
@@ -187,4 +188,4 @@ def style_sheet(name: str, **colours: QColor) -> str:
         for role, colour in colours.items()
     }
     sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE), "docs": scaled(SMALL)}
-    return _SHEET.substitute(names, name=name, margin=MARGIN, **sizes)
+    return _SHEET.substitute(names, name=name, margin=MARGIN, small=scaled(SMALL), **sizes)

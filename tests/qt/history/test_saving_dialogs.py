@@ -238,7 +238,7 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
     await until(lambda: dialog.progress.maximum() / 2 < dialog.progress.value() < dialog.progress.maximum())
     click(dialog.cancel)
     await until(lambda: not dialog.is_writing)
-    assert dialog.message.text() == "Export cancelled; no file was written."
+    assert dialog.message.text() == "Cancelled; no file was written."
     assert not (tmp_path / "endless.html").exists()
 
 
