@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidg
 
 from helios_desktop.core.graphs.graph import LegendRow
 from helios_desktop.qt.graphs.legend import Legend
+from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
@@ -61,6 +62,8 @@ class LegendTable(QTableWidget):
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
         self.setHorizontalHeaderLabels([count, when, "usually", "peak"])
         header = self.horizontalHeader()
+        if header.styleSheet() != (sheet := header_sheet(px - 1)):
+            header.setStyleSheet(sheet)
         header.setFixedHeight(row_px)
         header.setVisible(has_titles or bool(count))
         self.verticalHeader().setDefaultSectionSize(row_px)

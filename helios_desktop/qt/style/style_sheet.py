@@ -115,7 +115,6 @@ QTableView, QTreeView, QListView, QPlainTextEdit, QTextEdit {
 }
 QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
-QTableView[kind="legend"] QHeaderView::section { padding: 0 1px; font-size: ${small}px; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
 QTableView[kind="legend"] { border: none; }
@@ -178,6 +177,11 @@ QFrame[kind="rule"] { background: ${hairline}; border: none; max-height: 1px; mi
 """)
 
 
+def header_sheet(px: int) -> str:
+    """Return the style sheet of a narrow table header, whose sections would ignore a font that is set on it."""
+    return f"QHeaderView::section {{ padding: 0 1px; font-size: {scaled(px)}px; }}"
+
+
 def style_sheet(name: str, **colours: QColor) -> str:
     """Return the style sheet with these colours, and with the icons of the theme `name`.
 
@@ -188,4 +192,4 @@ def style_sheet(name: str, **colours: QColor) -> str:
         for role, colour in colours.items()
     }
     sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE), "docs": scaled(SMALL)}
-    return _SHEET.substitute(names, name=name, margin=MARGIN, small=scaled(SMALL), **sizes)
+    return _SHEET.substitute(names, name=name, margin=MARGIN, **sizes)
