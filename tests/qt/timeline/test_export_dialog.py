@@ -244,7 +244,7 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     await settled()
     assert path.read_text("utf-8") == "old"
     assert os.listdir(tmp_path) == ["out.jsonl"]  # noqa: PTH208 - a listing of one folder, in a test
-    assert "cancelled" in dialog.message.text()
+    assert "Cancelled" in dialog.message.text()
     assert dialog.message.property("kind") == "dim"
     user.click(dialog.cancel)
     assert not dialog.isVisible()

@@ -136,6 +136,8 @@ class RealGateway:
             with suppress(asyncio.CancelledError):
                 await self._ticking
         # A dropped client reconnects, and asyncio leaks a socket that it accepts while the server closes.
+        while accepting := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
+            await asyncio.wait(accepting)
         for site in runner.sites:
             await site.stop()
         sockets = tuple(self.sockets)
