@@ -66,7 +66,9 @@ class TimelineModel(QAbstractListModel):
 
     def _lines(self) -> Iterator[Line]:
         zone, above = clock_style(self._view.times), None
-        ends_ns = (self._view.now_ns, *(ends.row.at_ns for ends in (*self._folded[:1], *self._folded[-1:])))
+        replay = self._view.replay
+        known_ns = (self._view.now_ns,) if replay is None else (replay.first_ns, replay.last_ns)
+        ends_ns = (*known_ns, *(ends.row.at_ns for ends in (*self._folded[:1], *self._folded[-1:])))
         has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
         for row, rows in self._folded:
             if has_days and (heading := day_heading(row, above, zone)):

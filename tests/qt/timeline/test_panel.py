@@ -13,6 +13,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
@@ -21,7 +22,7 @@ from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import fitted
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.recordings import Until, elect, go_on
+from tests.qt.recordings import Until, elect, go_on, written
 from tests.qt.scene import NS, FakeHost, Story, show
 from tests.qt.window.steps import loaded
 
@@ -146,6 +147,18 @@ async def test_days_have_headings_that_the_arrows_skip(desk: Desk) -> None:
     desk.click("today")
     user.press(desk.rows, "Down")
     assert "Yesterday" in desk.window.panels.inspector.text.plain_text
+
+
+async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: Desk, until: Until) -> None:
+    monitor, first_ns = past.story.monitor, past.story.monitor.now_ns()
+    past.story.now_s += 2 * 3_600
+    await past.errors(["the next day"])
+    await written(past.story, until)
+    assert monitor.history is not None
+    past.window.view.navigator.open_file(await open_replay(monitor.history, monitor.config, first_ns))
+    await past.settle()
+    await past.chip(RowKind.ELECTIONS)
+    assert past.texts[0] == "14 Nov"
 
 
 async def test_click_opens_the_message_and_all_chips_fit_beside_it(desk: Desk) -> None:
