@@ -34,8 +34,10 @@ from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
 from tests.qt.recordings import NODES, Until, open_recorder, written
 from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.tools.gallery import stage
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.stage import PROFILES
+from tests.tools.pictures import is_loaded
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]
 
@@ -111,7 +113,13 @@ class Visit:
                 await asyncio.sleep(0)
                 while (tasks := asyncio.all_tasks() - self._tasks_before) and not self.others():
                     await asyncio.wait(tasks, timeout=_POLL_S)
+                await self._counted()
                 QApplication.sendPostedEvents()
+
+    async def _counted(self) -> None:
+        """Wait for the timeline's thread, whose jobs are not tasks."""
+        timeline = self.window.panels.timeline
+        await stage.until(lambda: bool(self.others()) or not timeline.isVisible() or is_loaded(timeline))
 
     def others(self) -> list[QWidget]:
         """Return the open dialogs, menus and tool tips."""

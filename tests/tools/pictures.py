@@ -26,6 +26,7 @@ from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt import loop
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
+from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop, Transfer
 from tests.core.cluster.scene import START_S as CAPTURED_S
@@ -184,9 +185,13 @@ async def settle(window: MainWindow) -> None:
         await asyncio.sleep(0)
         window.pacer.refresh()
         await until(lambda: not window.panels.timeline.is_loading)
-    periodic = window.panels.timeline.header.chips.buttons[RowKind.PERIODIC]
-    await until(lambda: not window.panels.timeline.isVisible() or "…" not in periodic.text())  # it is counted last
+    await until(lambda: not window.panels.timeline.isVisible() or is_loaded(window.panels.timeline))
     QApplication.sendPostedEvents()
+
+
+def is_loaded(timeline: TimelinePanel) -> bool:
+    """Return whether the rows are shown and counted. Periodic messages are counted last."""
+    return not timeline.is_loading and "…" not in timeline.header.chips.buttons[RowKind.PERIODIC].text()
 
 
 async def until(condition: Callable[[], bool]) -> None:

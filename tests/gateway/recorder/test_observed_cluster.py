@@ -619,7 +619,7 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
-    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path))
+    cluster = ObservedCluster(ClusterConfig("orders", (parse_address("n1:8080"),), ADMIN), SettingsFile(tmp_path))
     async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
         assert (await sent.get()).id.startswith("orders-observer_lost-")
 
