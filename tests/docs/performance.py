@@ -61,8 +61,9 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
     is that of the third recorder of a single cluster.
 14. A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual hours.
     The peer is the same with 10 metrics.
+15. The recording of row 7 is open. Chips are clicked, words are typed into the filter, and single hours are shown.
 """
-ROWS: Final = range(1, 15)
+ROWS: Final = range(1, 16)
 
 
 @dataclass(frozen=True)
