@@ -246,6 +246,7 @@ def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
         while counts is None:
             allowed += 3
             answers = iter([False] * allowed)
+            # mypy cannot infer the type of a lambda with a default.
             token = is_cancelled.set(lambda answers=answers: next(answers, True))  # type: ignore[misc]
             try:
                 timeline.update()

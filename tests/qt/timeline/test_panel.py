@@ -186,6 +186,7 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) 
         await past.settle()
         assert past.rows.current is not None
         assert past.rows.current.key == row.key
+        # mypy cannot infer the type of a lambda with a default.
         await past.until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
     assert any(row.incident for row in rows)
 
@@ -309,6 +310,7 @@ async def test_mistakes_in_the_filter_are_explained(desk: Desk) -> None:
     user.press(desk.window, "Ctrl+F")
     for text, reason in (("/x(/", "not a valid"), ("severity:loud", "Unknown severity"), ("/(a|aa)+$/", "too long")):
         user.fill(desk.header.search, text)
+        # mypy cannot infer the type of a lambda with a default.
         await desk.until(lambda reason=reason: reason in desk.header.message.accessibleName())  # type: ignore[misc]
     desk.header.choose(EventFilter(text="absent"))
     await desk.settle()
