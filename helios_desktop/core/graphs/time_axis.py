@@ -8,17 +8,19 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.model.formatting import (
+    DURATION_UNITS,
     TimeStyle,
     Zone,
-    age_text,
     amount_text,
     count_days,
+    count_text,
     day_text,
     offset_s,
     plain_numbers,
     point_text,
-    signed_text,
+    repeated_offset,
     split_unit,
+    with_unit,
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -85,9 +87,9 @@ class TimeScale(NamedTuple):
 def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
     """Return the labels of round times in [start_s, end_s], about `room_s` or more apart, by epoch seconds.
 
-    Midnight is labelled with its day. Relative ticks are counted back from `now_s`.
+    Midnight is labelled with its day. Relative ticks are counted from `now_s`, in the unit of their distance.
     """
-    room_s = max(room_s, (end_s - start_s) / _MAX_TICKS)
+    room_s = max(room_s, (end_s - start_s) / _MAX_TICKS, 1 if zone is TimeStyle.RELATIVE else 0)
     step_s = next((step for step in _STEPS_S if step >= room_s), math.ceil(room_s / _STEPS_S[-1]) * _STEPS_S[-1])
 
     def multiples(origin_s: float) -> list[float]:
@@ -95,7 +97,9 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
         return [origin_s + step_s * number for number in range(first, last + 1)]
 
     if zone is TimeStyle.RELATIVE:
-        return {at_s: signed_text(age_text, round(at_s - now_s, 3) * NS) for at_s in multiples(now_s)}
+        unit, unit_s = next(found for found in DURATION_UNITS if step_s % found[1] == 0)
+        amounts = {at_s: round((at_s - now_s) / unit_s) for at_s in multiples(now_s)}
+        return {at_s: "+" * (amount > 0) + with_unit(count_text(amount), unit) for at_s, amount in amounts.items()}
     # Which times are round depends on the offset, and that changes with daylight saving time.
     offsets = {offset_s(int(at_s) * NS, zone) for at_s in (start_s, *multiples(0), end_s)}
     ticks, last_s = dict[float, str](), -math.inf
@@ -103,7 +107,8 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
         at_ns = round(at_s * 1000) * 1_000_000
         if offset_s(at_ns, zone) == offset and at_s - last_s > 0.6 * step_s:
             is_midnight = (at_ns + offset * NS) % (_DAY_S * NS) == 0
-            ticks[at_s] = day_text(at_ns, zone) if is_midnight else point_text(at_ns, zone, step_s=step_s)
+            text = point_text(at_ns, zone, with_day=is_midnight, step_s=step_s)
+            ticks[at_s] = text if repeated_offset(at_ns, zone) or not is_midnight else day_text(at_ns, zone)
             last_s = at_s
     return ticks
 

@@ -20,7 +20,7 @@ NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 _MINUS: Final = "\N{MINUS SIGN}"
 _NS_PER_MS: Final = 1_000_000
 _DAY_NS: Final = 86_400 * NS
-_DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
+DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
 MB: Final = 1_000_000
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
 _SPACE_AFTER_DIGIT: Final = re.compile(rf"(?<=\d){NO_BREAK_SPACE}")
@@ -134,7 +134,7 @@ def age_text(duration_ns: float) -> str:
     """
     seconds = max(0, int(duration_ns)) // NS
     parts: list[tuple[int, str]] = []
-    for unit, unit_s in _DURATION_UNITS:
+    for unit, unit_s in DURATION_UNITS:
         number, seconds = divmod(seconds, unit_s)
         if number or parts:
             parts.append((number, unit))
@@ -227,14 +227,18 @@ def day_text(at_ns: int, zone: Zone) -> str:
 
 def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
     """Return a time like `10:31` or `22 Nov 10:31`."""
-    return (f"{day_text(at_ns, zone)} " if with_day else "") + f"{moment(at_ns, zone):%H:%M}"
+    day = f"{day_text(at_ns, zone)} " if with_day else ""
+    return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
 
 def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
-    """Return a time like `10:31:00` or `10:31:00.123 UTC`, truncated to `digits` digits after the second (0 to 9)."""
+    """Return a time like `10:31:00` or `10:31:00.123 UTC`, truncated to `digits` digits after the second (0 to 9).
+
+    In the hour that occurs twice in autumn, it always has the offset: `02:15:00+01:00`.
+    """
     at = moment(at_ns, zone)
     fraction = f".{at_ns % NS:09d}"[: digits + 1] if digits else ""
-    return f"{at:%H:%M:%S}{fraction} {_offset(at, zone)}" if with_zone else f"{at:%H:%M:%S}{fraction}"
+    return f"{at:%H:%M:%S}{fraction}" + (f" {_offset(at, zone)}" if with_zone else repeated_offset(at_ns, zone))
 
 
 def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
@@ -244,7 +248,8 @@ def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool =
 
 def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
     """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn."""
-    return f"{date_time_text(at_ns, zone, digits=digits)}{moment(at_ns, zone):%z}"
+    text = date_time_text(at_ns, zone, digits=digits, with_zone=True)
+    return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
 def row_time_text(at_ns: int, now_ns: int, style: TimeStyle, *, digits: int = 0) -> str:
@@ -282,7 +287,7 @@ def count_days(zone: Zone, *times_ns: int) -> int:
 def point_text(at_ns: int, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
     """Return a time on a graph, as exact as `step_s` needs: `10:31:00`, `22 Nov 10:31`, `02:15:00+01:00` in autumn."""
     clock = minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
-    return (f"{day_text(at_ns, zone)} " if with_day else "") + clock + repeated_offset(at_ns, zone)
+    return (f"{day_text(at_ns, zone)} " if with_day else "") + clock
 
 
 class Clock:

@@ -187,9 +187,7 @@ class RangeDialog(ModalDialog):
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)
         ends_ns = [round(at_s * NS) for at_s in view]
-        self.start, self.end = (
-            QLineEdit(date_time_text(at_ns, self._times) + repeated_offset(at_ns, self._times)) for at_ns in ends_ns
-        )
+        self.start, self.end = (QLineEdit(date_time_text(at_ns, self._times)) for at_ns in ends_ns)
         self.problem = make_note(kind="problem")
         self.problem.hide()
         form = make_form()
@@ -231,9 +229,9 @@ class RangeDialog(ModalDialog):
                 text = typed.replace(tzinfo=typed.tzinfo or zone).astimezone(zone).isoformat()
                 lacks_offset = typed.tzinfo is None
         at_ns = resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))
-        if lacks_offset and (offset := repeated_offset(at_ns, self._times)):
+        if lacks_offset and repeated_offset(at_ns, self._times):
             raise InstantError(
                 "This time occurs twice, because the clocks go back. "
-                f"Add its UTC offset, like {date_time_text(at_ns, self._times)}{offset} for the first."
+                f"Add its UTC offset, like {date_time_text(at_ns, self._times)} for the first."
             )
         return at_ns

@@ -71,8 +71,11 @@ class RowDelegate(QStyledItemDelegate):
         metrics = QFontMetricsF(plain)
         is_later = view.has_position and row.at_ns > view.now_ns
         quiet = theme.text_tertiary if is_later else theme.text_secondary
-        _write(painter, OUTDENT, area, self._time(row), plain, quiet)
-        left = OUTDENT + metrics.horizontalAdvance("by 00:00:00") + scaled(ICON_PX + 12)
+        time = self._time(row)
+        _write(painter, OUTDENT, area, time, plain, quiet)
+        # In the repeated hour of autumn, a time has its UTC offset.
+        widest = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
+        left = OUTDENT + metrics.horizontalAdvance(widest) + scaled(ICON_PX + 12)
         centre, right = QPointF(left - scaled(ICON_PX), area.center().y()), area.right() - OUTDENT
         if line.is_inside:
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)

@@ -23,6 +23,7 @@ from helios_desktop.core.model.formatting import (
     interval_text,
     latency_text,
     log_time_text,
+    minute_text,
     plain_numbers,
     rate_text,
     row_time_text,
@@ -31,6 +32,7 @@ from helios_desktop.core.model.formatting import (
     signed_text,
     size_text,
     split_unit,
+    time_text,
 )
 from helios_desktop.core.model.timestamps import NS
 
@@ -139,3 +141,11 @@ def test_times_have_one_format() -> None:
     assert row_time_text(AT_NS, AT_NS + 86_400 * NS, TimeStyle.UTC) == "15 Jan 10:30"
     assert row_time_text(AT_NS, AT_NS + 5 * NS, TimeStyle.RELATIVE) == "5\xa0s"
     assert re.search(r" UTC[+-]\d\d:\d\d$", date_time_text(AT_NS, TimeStyle.LOCAL, with_zone=True))
+
+
+@pytest.mark.parametrize(("hours", "offset"), [(0, "+02:00"), (1, "+01:00")])
+def test_time_in_the_repeated_hour_has_its_offset_once(hours: int, offset: str) -> None:
+    at_ns, zone = (1_792_888_200 + 3_600 * hours) * 10**9, ZoneInfo("Europe/Berlin")
+    assert (time_text(at_ns, zone), minute_text(at_ns, zone)) == (f"02:30:00{offset}", f"02:30{offset}")
+    assert time_text(at_ns, zone, with_zone=True) == f"02:30:00 UTC{offset}"
+    assert log_time_text(at_ns, zone) == f"2026-10-25 02:30:00{offset.replace(':', '')}"

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Callable
 from itertools import pairwise
+from zoneinfo import ZoneInfo
 
 import numpy as np
 import pytest
@@ -27,6 +28,7 @@ from helios_desktop.core.model.formatting import (
     TimeStyle,
     bytes_text,
     latency_text,
+    plain_numbers,
     short_count_text,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -106,13 +108,30 @@ def test_time_ticks_are_evenly_spaced_with_room_for_labels(start_s: float, span_
     assert all(math.isclose(step, steps[0], abs_tol=1e-6) and step >= room_s - 1e-6 for step in steps)
 
 
+def test_midnight_that_occurs_twice_has_two_labels() -> None:
+    ticks = time_ticks(1_699_156_800, 1_699_160_400, 3_600, ZoneInfo("America/Havana"))
+    assert list(ticks.values()) == ["5 Nov 00:00-04:00", "5 Nov 00:00-05:00"]
+
+
 def test_time_ticks_are_at_round_times() -> None:
     start_s = 1_700_000_000.0  # 22:13:20 UTC
     minutes = time_ticks(start_s, start_s + 300, 56, TimeStyle.UTC)
     assert list(minutes.values()) == ["22:14", "22:15", "22:16", "22:17", "22:18"]
     assert time_ticks(start_s, start_s + 30, 7, TimeStyle.UTC)[start_s] == "22:13:20"
     relative = time_ticks(start_s, start_s + 300, 56, TimeStyle.RELATIVE, start_s + 300)
-    assert list(relative.values())[-2:] == ["\N{MINUS SIGN}1\xa0min", "0\xa0s"]
+    assert list(relative.values())[-2:] == ["\N{MINUS SIGN}1\xa0min", "0\xa0min"]
+
+
+@pytest.mark.parametrize(
+    ("start_s", "end_s", "room_s", "expected"),
+    [
+        (-90, 0, 30, "-90 s|-60 s|-30 s|0 s"),
+        (-2, 0, 0.2, "-2 s|-1 s|0 s"),
+        (-86_520, -86_460, 60, "-1 442 min|-1 441 min"),
+    ],
+)
+def test_relative_ticks_are_distinct_and_in_one_unit(start_s: int, end_s: int, room_s: float, expected: str) -> None:
+    assert plain_numbers("|".join(time_ticks(start_s, end_s, room_s, TimeStyle.RELATIVE).values())) == expected
 
 
 @pytest.mark.parametrize(
