@@ -5,6 +5,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
+from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.health import Writes
@@ -51,16 +52,21 @@ def _bands_of(period: Period) -> Iterator[Band]:
     state, first_ns, last_ns = period.state, period.since_ns, period.until_ns
     off = off_spans(state, Topic.STATUS)
     for blind in state.blind_spans:
-        end_ns = min(blind.until_ns or last_ns, last_ns)
-        # While only the status is turned off, the other graphs have data.
-        if not any(gap.since_ns < end_ns and blind.since_ns < (gap.until_ns or last_ns) for gap in off):
-            yield Band(max(blind.since_ns, first_ns), end_ns)
+        since_ns, end_ns = max(blind.since_ns, first_ns), min(blind.until_ns or last_ns, last_ns)
+        # While only the status is turned off, the other graphs have data. It takes a period to stop and to resume.
+        for gap in off:
+            if gap.since_ns < end_ns and since_ns < (gap.until_ns or last_ns):
+                if gap.since_ns - since_ns > STALE_AFTER_NS:
+                    yield Band(since_ns, gap.since_ns)
+                since_ns = gap.until_ns or last_ns
+        if since_ns <= max(blind.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
+            yield Band(since_ns, end_ns)
     for outage in state.outages:
         end_ns = min(outage.ended_ns or last_ns, last_ns)
         is_going_on = outage.ended_ns is None and state.health.writes is Writes.STOPPED
         proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
         is_red = outage.is_certain and proved_ns[0] <= proved_ns[1]
-        yield Band(max(outage.began_ns[0], outage.worked_ns, first_ns), end_ns, outage, proved_ns if is_red else None)
+        yield Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)
 
 
 def label_order(found: Sequence[Band]) -> list[Band]:

@@ -43,7 +43,6 @@ class Outage(Struct, frozen=True, gc=False):
     had_leader:    there was a leader for seconds of it, even if it ended with an election
     is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
     is_unapplied:  the leader had committed many entries that waited to be applied
-    worked_ns:     the last status before it that showed new writes; 0 if there is none
     """
 
     began_ns: tuple[int, int]
@@ -55,7 +54,6 @@ class Outage(Struct, frozen=True, gc=False):
     had_leader: bool = False
     is_refused: bool = False
     is_unapplied: bool = False
-    worked_ns: int = 0
 
     @property
     def is_certain(self) -> bool:

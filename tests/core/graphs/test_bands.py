@@ -4,8 +4,10 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.guide import GATEWAY, Guide
 
 
@@ -13,14 +15,14 @@ def bands_of(state: ClusterState) -> list[Band]:
     return bands([Period(0, state.now_ns, state, {}, ())], 0, state.now_ns)
 
 
-def test_handover_is_hatched_only_between_the_two_statuses_around_it() -> None:
+def test_handover_is_hatched_for_as_long_as_its_label_says() -> None:
     guide = Guide()
     guide.run(30)
     seen_ns = guide.now_ns
     guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
     guide.run(30)
     (band,), (outage,) = bands_of(guide.state), guide.state.outages
-    assert (band.since_ns, band.until_ns, band.proved_ns) == (seen_ns - 5 * NS, seen_ns, None)
+    assert (band.until_ns - band.since_ns, band.until_ns, band.proved_ns) == (outage.longest_ns, seen_ns, None)
     assert band.text == outage.phrase
 
 
@@ -41,6 +43,18 @@ def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
     guide.live(GATEWAY)
     guide.run(10)
     assert bands_of(guide.state) == [Band(last_ns, last_ns + 25 * NS)]
+
+
+def test_lost_connection_stays_hatched_beside_a_time_with_the_status_turned_off() -> None:
+    guide = Guide()
+    last_ns = guide.now_ns - 5 * NS
+    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    guide.wait(60)
+    guide.live(GATEWAY)
+    off_ns = guide.now_ns
+    guide.text(GATEWAY, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
+    guide.wait(20)
+    assert bands_of(guide.state) == [Band(last_ns, off_ns)]
 
 
 def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:

@@ -565,18 +565,17 @@ def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
     ended_ns = (state.outages[-1].ended_ns or 0) if state.outages else 0
     rises = [rise for rise in state.writes.rises if rise.term <= led_term]
     busy_gap_ns = evidence.paced(_BUSY_GAP_NS)
-    wrote_ns = max((rise.at_ns for rise in rises if rise.at_ns < now_ns), default=0)
     if len(rises) > 3 and all(after.at_ns - before.at_ns <= busy_gap_ns for before, after in pairwise(rises[-4:])):
         # A majority still responds while writes are stalled, so that proves nothing then.
         worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(_BLOCKED_NS)
         is_last = rises[-1].at_ns >= ended_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
         if worked_ns - rises[-1].at_ns <= evidence.paced(_BLOCKED_NS) and is_last:
-            return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns, worked_ns=wrote_ns)
+            return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_new = evidence.capabilities.reports_measurements and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
     is_begin_seen = bool(after_ns) and (bool(rises) or not is_new)
-    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen, worked_ns=wrote_ns)
+    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
 
 
 def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict) -> Outage:
