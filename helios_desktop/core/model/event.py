@@ -336,10 +336,10 @@ def summary(event: Event) -> str:
     return one_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
 
-def one_line(text: str) -> str:
-    """Return a text from a server as `summary` does."""
+def one_line(text: str, most: int = MAX_CHARACTERS) -> str:
+    """Return a text from a server as `summary` does, with at `most` so many characters."""
     text = _SPACES_AND_CONTROLS.sub(" ", text[:_MAX_SCANNED_CHARACTERS]).strip()
-    return text if len(text) <= MAX_CHARACTERS else text[: MAX_CHARACTERS - 1] + "…"
+    return text if len(text) <= most else text[: most - 1] + "…"
 
 
 class RecordedObservation(Struct, frozen=True, gc=False):

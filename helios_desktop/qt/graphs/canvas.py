@@ -1,7 +1,6 @@
 """Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the legends."""
 
 import math
-import textwrap
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -34,6 +33,7 @@ from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import clock_style, count_days, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
@@ -467,7 +467,7 @@ class GraphCanvas(QWidget):
             Marker(
                 note.at_ns,
                 view.theme.text_tertiary,
-                textwrap.shorten(note.text, _NOTE_CHARACTERS, placeholder="…") or "Bookmark",
+                one_line(note.text, _NOTE_CHARACTERS) or "Bookmark",
             )
             for note in self.notes
             if self.visible_time(note.at_ns)

@@ -78,3 +78,5 @@ def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
     panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)])
     assert "switch replaced" in labels(panel)
     assert panel.tip_at(place(panel, START_S + 20).toPointF()) == "switch replaced"
+    panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "https://tickets.example.org/browse/OPS-1", 0)])
+    assert "https://tickets.example.org/b…" in labels(panel)
