@@ -127,6 +127,9 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
         for observer in (*old["observers"].values(), *new["observers"].values()):
             for part in ("connection", "traffic", "freshness"):
                 observer.update(observer.pop(part, {}))
+            observer.pop("rate_hz", None)  # only the rate of each topic is still computed
+            for sample in observer.get("rate_samples", ()):
+                sample.pop("messages", None)
             for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
                 observer["capabilities"].pop(removed, None)
         old.pop("recent_incidents", None)  # incidents are no longer reopened

@@ -13,19 +13,12 @@ from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.history.series import Array, Series
-from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.cluster.history.series import Array, Sampled
 from helios_desktop.core.graphs.bands import bands
-from helios_desktop.core.graphs.definitions import (
-    LAG,
-    LATENCY,
-    ROUND_TRIP,
-    RPC_RANGE,
-    WAL_FSYNC,
-    source_graphs,
-)
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, WAL_FSYNC, source_graphs
 from helios_desktop.core.graphs.lanes import leader_lane
 from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import amount_text, rate_text
 from helios_desktop.core.model.member_colours import member_colours
@@ -50,7 +43,7 @@ class MemberGraph(NamedTuple):
 
     title: str
     unit: str
-    series: Mapping[str, Series]
+    series: Mapping[str, Sampled]
     high: float = math.inf
     value_text: Callable[[float], str] = rate_text
     is_range: bool = False
@@ -94,23 +87,27 @@ class Trace(NamedTuple):
 def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
     recent = {key: series for key, series in moment.series.items() if series.last_s >= moment.now_ns / NS - range_s}
-    known = {graph.key: graph for graph in source_graphs(recent)}
-    ranges = [key for key in known if key.startswith(RPC_RANGE)]
     found = []
-    for graph in filter(None, map(known.get, dict.fromkeys((*ranges, WAL_FSYNC, LATENCY, LAG, ROUND_TRIP, *GRAPHS)))):
+    for graph in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
         lines = [drawn for drawn in graph.lines(recent, moment.state) if drawn.key in recent]
-        # A member can have had several addresses, and the latest one counts.
-        if series := {
-            drawn.name: recent[drawn.key] for drawn in sorted(lines, key=lambda drawn: recent[drawn.key].last_s)
-        }:
+        if lines and graph.is_listed and graph.key != COMMIT_RATE:  # the commits are below every graph
+            series = {one.name: _merged([recent[same.key] for same in lines if same.name == one.name]) for one in lines}
             is_range = not lines[0].is_member
-            found.append(
-                MemberGraph(graph.full_title, graph.quantity.unit, series, graph.high, graph.value_text, is_range)
-            )
+            found.append(MemberGraph(graph.title, graph.quantity.unit, series, graph.high, graph.value_text, is_range))
     return found
 
 
-def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Trace:
+def _merged(parts: Sequence[Sampled]) -> Sampled:
+    """A member has several series if its address changed, or what is known about its RPCs."""
+    if len(parts) == 1:
+        return parts[0]
+    times_s, values = np.concatenate([np.stack((part.times_s, part.values)) for part in parts], axis=1)
+    order = times_s.argsort(kind="stable")
+    breaks_s = np.concatenate([np.append(part.times_s[:1], part.breaks_s) for part in parts])
+    return Samples(times_s[order], values[order], np.sort(breaks_s))
+
+
+def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False) -> Trace:
     """Return the highest sample of each column, or their mean.
 
     A sample also fills the columns since the previous one, unless there is a gap. Nothing follows the last sample.

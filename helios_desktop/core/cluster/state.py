@@ -51,10 +51,9 @@ class TopicState(Struct, frozen=True, gc=False):
 
 
 class RateSample(Struct, frozen=True, gc=False):
-    """Message counts at `at_ns`, in total and per topic (in the order of `Topic`). Rates are computed from them."""
+    """Message counts at `at_ns` per topic (in the order of `Topic`). Rates are computed from them."""
 
     at_ns: int
-    messages: int
     counts: tuple[int, ...]
 
 
@@ -131,8 +130,6 @@ class Traffic(Struct, frozen=True, gc=False):
     counters: MessageCounters = MessageCounters()
     topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
     """Always has every topic, in the order of `Topic`."""
-    rate_hz: float = 0.0
-    """Messages per second, computed from `rate_samples` at a tick."""
     rate_samples: tuple[RateSample, ...] = ()
     """The message counts at the last ticks, oldest first."""
     rtt_ns: int | None = None

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
-from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
+from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
 from helios_desktop.core.graphs.periods import IncidentMark, Period, SeriesSource
@@ -112,7 +112,10 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock,
     x, end = percent(times[0], span), percent(times[1], span)
     since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
-        x, since_ns = last.x, bars.pop().since_ns
+        if last.text in ("", name):
+            x, since_ns = last.x, bars.pop().since_ns
+        elif last.width <= _MIN_WIDTH:  # too narrow to be seen
+            x = bars.pop().x
     is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
     text = name if is_named else ""
     title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {duration_text(times[1] - since_ns)}"
@@ -210,8 +213,8 @@ class Curves:
                 yield shown, lines
 
     def _definitions(self, series: Collection[SeriesKey]) -> list[GraphDefinition]:
-        known = [(LATENCY if shown.key.startswith(RPC_RANGE) else shown.key, shown) for shown in source_graphs(series)]
-        return [shown for wanted in self.keys for key, shown in known if key == wanted]
+        known = source_graphs(series)
+        return [shown for key in self.keys for shown in known if shown.key == key]
 
 
 def y_on(axis: AxisRange, value: float) -> float:
@@ -259,6 +262,8 @@ def graph(
 
     during, affected: the time and the members of an incident, which the reading is about
     """
+    names = list(dict.fromkeys(line.name for line, _ in found))[:_MAX_LINES]  # a member can have several series
+    found = [(line, curve) for line, curve in found if line.name in names]
     row, state = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found])), ClusterState()
     period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
     half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
@@ -284,7 +289,7 @@ def graph(
         line.y = y
     is_high = values.max(initial=0) > shown.high > axis.low
     return ReportGraph(
-        shown.full_title,
+        shown.title,
         reading.value,
         reading.extreme,
         reading.detail,
@@ -334,7 +339,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
     if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
         lanes.append(("No writes", _shades(outages, span, clock)))
     graphs = [
-        graph(shown, lines[:_MAX_LINES], span, colours, during, story.incident.nodes if story else ())
+        graph(shown, lines, span, colours, during, story.incident.nodes if story else ())
         for shown, lines in curves.graphs(summary.end)
     ]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]

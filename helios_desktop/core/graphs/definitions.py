@@ -10,6 +10,7 @@ import numpy as np
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.history.series import (
+    ALL_RPCS,
     MEAN_VALID_S,
     METRIC_KINDS,
     RANGE_STATS,
@@ -48,10 +49,7 @@ TERM: Final = "term"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
-RPC_RANGE: Final = "latency:"
-"""The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
 _APPEND_ENTRIES: Final = "append_entries"
-_ALL_RPCS: Final = "all RPCs"
 _BOTH: Final = "p50 and p99"
 _STATISTICS: Final = {
     "p99": "99th percentile of the last 100 RPCs",
@@ -123,11 +121,13 @@ class GraphDefinition:
     highest:    what the gutter calls the highest of several lines; "" for its name
     topic:      the subscription that it needs
     note:       an addition to the value of a line
+    absence:    why it is empty although the cluster is connected
     is_stepped: a value is valid until the next one
     high:       a higher value is drawn like a warning
     valid_s:    a longer time without a sample is one without data
     is_low_bad: the lowest value of an incident is its extreme, and not the highest
     is_estimate: the values come from the buckets of a histogram
+    is_of_followers: the leader has no value
     is_listed:  the user can add it; otherwise only incidents show it
     """
 
@@ -140,22 +140,19 @@ class GraphDefinition:
     highest: str = ""
     topic: Topic | None = None
     note: Callable[[Sampled, float], str] = lambda _samples, _at_s: ""
+    absence: Callable[[ClusterState], str] = lambda state: f"No data yet: a status is due every {_period_text(state)}."
     is_stepped: bool = False
     high: float = math.inf
     valid_s: float = FRESH_S
     is_low_bad: bool = False
     is_estimate: bool = False
+    is_of_followers: bool = False
     is_listed: bool = True
 
     @property
     def high_text(self) -> str:
         """The label of the limit, such as `slow above 128 ms`."""
         return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
-
-    @property
-    def full_title(self) -> str:
-        """The title for a graph without its caption."""
-        return f"Latency of {self.key.removeprefix(RPC_RANGE)}" if self.key.startswith(RPC_RANGE) else self.title
 
     def axis(self, values: Array, usual: float) -> AxisRange:
         """Return an axis with room for these values, of which there is at least one."""
@@ -176,7 +173,7 @@ def standard_graphs() -> list[GraphDefinition]:
     )
     term = "Highest reported term. Each step is the start of an election."
     round_trip = "Network round trip from the leader to each follower. etcd publishes an average twice per minute."
-    latency = _percentile_graph("", "p99")
+    latency = _percentile_graph(("", ALL_RPCS), "p99")  # its title names no RPC
     return [
         latency,
         GraphDefinition(
@@ -187,32 +184,68 @@ def standard_graphs() -> list[GraphDefinition]:
             round_trip,
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
+            absence=lambda state: (
+                "No data: the cluster has only one member."
+                if len(state.members) == 1
+                else "No data yet: the leader publishes a value twice per minute."
+            ),
             valid_s=ROUND_TRIP_VALID_S,
+            is_of_followers=True,
         ),
-        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, topic=Topic.STATUS, is_low_bad=True),
-        GraphDefinition(LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag, topic=Topic.STATUS, note=_catch_up_text),
+        GraphDefinition(
+            COMMIT_RATE,
+            "Commits",
+            RATES,
+            _commit_lines,
+            topic=Topic.STATUS,
+            absence=lambda state: (
+                f"No commit rate yet: it needs two status messages (one every {_period_text(state)})."
+            ),
+            is_low_bad=True,
+        ),
+        GraphDefinition(
+            LAG,
+            "Lag",
+            COUNTS,
+            partial(_by_name, "lag"),
+            lag,
+            topic=Topic.STATUS,
+            note=_catch_up_text,
+            absence=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
+            is_of_followers=True,
+        ),
         GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True, is_listed=False),
     ]
 
 
+def _period_text(state: ClusterState) -> str:
+    """Return how often a status arrives."""
+    return amount_text(max(observer.capabilities.status_period_ns for observer in state.observers.values()) / NS, "s")
+
+
 def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
     """Return the statistics that these series have for each kind of RPC. The first of each is the default."""
-    choices: dict[str, list[str]] = {}
-    for title, rpc in _percentile_rpcs(keys, state).items():
-        stats = {key.stat for key in keys if key.kind in ("peer", "rpc") and _rpc_of(key) == rpc}
-        choices[title] = [name for name in _STATISTICS if stats.issuperset(name.split(" and "))]
-    for rpc, graph in zip(range_rpcs(keys), range_graphs(keys), strict=True):
-        names = [line.name for line in graph.lines(keys, state)]
-        choices.setdefault(rpc, [", ".join(RANGE_STATS), *names])
+    reports = filter(None, (observer.report.latency for observer in state.observers.values()))
+    has_kinds = any(peer.append_entries for report in reports for peer in (report.value.peers or {}).values())
+    stats: dict[str, set[str]] = {}
+    for key in keys:
+        if key.kind in ("peer", "rpc"):
+            stats.setdefault(_rpc_of(key), set()).add(key.stat)
+    choices = {
+        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats[rpc].issuperset(name.split(" and "))]
+        for rpc in sorted(stats, key=lambda rpc: (has_kinds or rpc != ALL_RPCS, rpc))
+    }
+    for rpc in range_rpcs(keys):
+        choices.setdefault(rpc, [", ".join(RANGE_STATS), *(line.name for line in _range_lines(rpc, keys, state))])
     return choices
 
 
-def latency_graph(keys: Collection[SeriesKey], state: ClusterState, rpc: str, statistic: str) -> GraphDefinition:
+def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
     """Return the latency graph for one of the `latency_choices`."""
-    rpcs = _percentile_rpcs(keys, state)
+    stored = "" if rpc == _APPEND_ENTRIES else rpc
     whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
-    if whole is None or rpc in rpcs:
-        return _percentile_graph(rpcs.get(rpc, ""), statistic)
+    if whole is None or any(key.kind in ("peer", "rpc") and (_rpc_of(key) or _APPEND_ENTRIES) == rpc for key in keys):
+        return _percentile_graph((stored,), statistic)
     wanted = (statistic, "interval mean") if statistic == "avg" else (statistic,)  # one continues the other
 
     def lines(known: Collection[SeriesKey], known_state: ClusterState) -> Sequence[GraphLine]:
@@ -220,43 +253,56 @@ def latency_graph(keys: Collection[SeriesKey], state: ClusterState, rpc: str, st
         return [line for line in found if line.name in wanted] or found
 
     caption = f"{rpc}, as the gateway sends it" if statistic in ("min", "max") else whole.caption
-    return replace(whole, key=LATENCY, title=whole.full_title, lines=lines, caption=caption)
+    return replace(whole, lines=lines, caption=caption)
 
 
-def _percentile_rpcs(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, str]:
-    """Return each `_rpc_of` these series by its title.
-
-    The series of AppendEntries have the mix of all kinds instead, while the leader reports no more than that.
-    """
-    leaders = [observer for observer in state.observers.values() if observer.report.has_role(Role.LEADER)]
-    reports = (observer.report.latency for observer in leaders or state.observers.values())
-    peers = [peer for report in reports if report for peer in (report.value.peers or {}).values()]
-    is_mix = any(peer.aggregated and not peer.append_entries for peer in peers)
-    rpcs = sorted({_rpc_of(key) for key in keys if key.kind in ("peer", "rpc")})
-    return {rpc or (_ALL_RPCS if is_mix else _APPEND_ENTRIES): rpc for rpc in rpcs}
-
-
-def _percentile_graph(rpc: str, statistic: str) -> GraphDefinition:
-    """`rpc` is "" for AppendEntries. The other kinds have a value only when one was sent."""
+def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
+    """`rpcs` has "" for AppendEntries. The other kinds have a value only when one was sent."""
+    is_rare = rpcs[0] not in ("", ALL_RPCS)
     return GraphDefinition(
         LATENCY,
-        f"{rpc or 'Latency'} {statistic}",
+        f"{rpcs[0] if is_rare else 'Latency'} {statistic}",
         LATENCIES,
-        partial(_latency_lines, rpc, statistic.split(" and ")),
+        partial(_latency_lines, rpcs, statistic.split(" and ")),
         f"{_STATISTICS[statistic]} from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
         topic=Topic.LATENCY,
-        high=SLOW_MS if (rpc, statistic) == ("", "p50") else math.inf,
-        valid_s=math.inf if rpc else FRESH_S,
+        absence=(lambda _state: "No RPC of this kind was sent in this period.")
+        if is_rare
+        else partial(_latency_absence, is_mix=rpcs[0] == ALL_RPCS),
+        high=SLOW_MS if statistic == "p50" and not is_rare else math.inf,
+        valid_s=math.inf if is_rare else FRESH_S,
+        is_of_followers=True,
     )
 
 
+def _latency_absence(state: ClusterState, *, is_mix: bool = False) -> str:
+    leader = state.health.leader
+    servers = [observer for observer in state.observers.values() if observer.node is not None]
+    if leader is None:
+        if len(servers) != 1 or not servers[0].report.has_role(Role.FOLLOWER) or servers[0].capabilities.names_leader:
+            return "No data: latency is measured by the leader, and no leader is known."
+        return (
+            "No data: latency is measured by the leader, and the leader is unknown. This is the gateway of "
+            f"{servers[0].node}, a follower. Add the gateways of the other nodes to this connection."
+        )
+    if not all(observer.capabilities.reports_latency for observer in servers):
+        return "No data: the members do not report the latency of their RPCs."
+    if state.members.keys() == {leader}:
+        return f"No data: {leader} is the only member, so it sends no RPCs."
+    if all(observer.node != leader for observer in servers):
+        return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
+    if is_mix:
+        return "No data: the mix is only kept while the gateway sends no values per kind. Choose a kind of RPC."
+    return f"No latency yet: waiting for {leader}'s gateway to send it."
+
+
 def _latency_lines(
-    rpc: str, stats: Sequence[str], keys: Collection[SeriesKey], _state: ClusterState
+    rpcs: Sequence[str], stats: Sequence[str], keys: Collection[SeriesKey], _state: ClusterState
 ) -> list[GraphLine]:
     """Return a line per follower and statistic; one for all followers if the gateway reports no more."""
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) == rpc]
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) in rpcs]
     found = [key for key in found if key.observer == found[0].observer]
     peers = [key for key in found if key.kind == "peer"]
     return [
@@ -321,8 +367,8 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return a graph per kind of RPC whose latency comes without percentiles, AppendEntries first."""
     return [
         GraphDefinition(
-            f"{RPC_RANGE}{rpc}",
-            "Latency" if number == 0 and is_heartbeat(rpc) else f"Latency of {rpc}",
+            LATENCY,
+            f"Latency of {rpc}",
             LATENCIES,
             partial(_range_lines, rpc),
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
@@ -332,8 +378,9 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             else f"{rpc}, as the gateway sends it",
             highest="average",
             topic=Topic.LATENCY,
+            absence=_latency_absence,
         )
-        for number, rpc in enumerate(range_rpcs(keys))
+        for rpc in range_rpcs(keys)
     ]
 
 
@@ -374,7 +421,15 @@ def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefiniti
         quantity, explanation = RATES, f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
     return GraphDefinition(
-        key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS, valid_s=valid_s
+        key,
+        name,
+        quantity,
+        lines,
+        explanation,
+        caption,
+        topic=Topic.CUSTOM_METRICS,
+        absence=lambda _state: "No data yet: a counter is shown as its increase, which needs two values.",
+        valid_s=valid_s,
     )
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.history.trends import SUMMED_UP_S, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, LAG, RATES, GraphDefinition, GraphLine
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
@@ -202,7 +202,7 @@ class GraphRow:
         rows = [row._replace(value=self.current.get(row.line.name)) for row in self._summaries]
         if not any(row.line.is_member for row in rows):
             return rows
-        if leader is not None and self.data.node is None and (self.definition.highest or self.definition.key == LAG):
+        if leader is not None and self.data.node is None and self.definition.is_of_followers:
             if all(row.line.member != leader for row in rows):
                 rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
             rows = [row._replace(is_leader=row.line.member == leader and row.value is None) for row in rows]
@@ -256,7 +256,7 @@ class GraphRow:
         is_blind = data.blind_ns is not None and data.blind_ns / NS <= data.end_s
         points = stepped(points) if self.definition.is_stepped else points
         # The last value of a follower is recent for a while after it was elected.
-        is_leader = bool(self.definition.highest) and line.member == data.state.health.leader
+        is_leader = self.definition.is_of_followers and line.member == data.state.health.leader
         is_old = is_old or (is_leader and data.end_s >= data.now_ns / NS - 1)
         has_ended = is_old or is_blind or self.is_off or math.isinf(self.definition.valid_s)
         return ShownLine(line, samples, visible, points, (last_s, float(samples.values[last])), has_ended)

@@ -8,7 +8,7 @@ import numpy as np
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.graphs.definitions import METRIC, GraphDefinition
+from helios_desktop.core.graphs.definitions import GraphDefinition
 from helios_desktop.core.graphs.graph import VisibleData, whose_text
 from helios_desktop.core.graphs.samples import Array, growth, joined, part_of
 from helios_desktop.core.model.formatting import amount_text, rate_text, rough_age_text, short_count_text, two_digits
@@ -16,7 +16,6 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 
 COLUMNS: Final = 60
-_MEAN: Final = f"{METRIC}mean:"
 _LONGEST_VALUE: Final = 1e6
 _RATE_S: Final = 20.0
 """A rate is the mean of this period, so that it is steady enough to read."""
@@ -46,7 +45,8 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str, str]] = []
     old: list[tuple[float, float]] = []
-    for line in (line for line in definition.lines(keys, data.state) if not line.key.is_bound):
+    lines = [line for line in definition.lines(keys, data.state) if not line.key.is_bound]
+    for line in lines:
         samples = joined(
             [
                 part_of(series, max(since_s - valid_s, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)
@@ -65,27 +65,27 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
             old.append((float(samples.times_s[-1]), float(samples.values[-1])))
     if is_off or not (latest or old):
         return GraphOverview("", "", course, is_off)
+    # The value of a counter is its total, and not the rate that its graph has.
+    is_raw = lines[0].key.kind in ("gauge", "counter")
+    text = _raw_text if is_raw else definition.value_text
     if not latest:
         at_s, value = max(old)
         age = rough_age_text(round((now_s - at_s) * NS))
-        return GraphOverview(_value_text(definition, value), f"{age} ago", course, is_off, is_old=True)
+        return GraphOverview(text(value), f"{age} ago", course, is_off, is_old=True)
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1
-    if definition.key.startswith(_MEAN):
+    if lines[0].key.kind == "mean":
         note = "mean"
-    elif definition.key.startswith(METRIC):
+    elif is_raw:
         is_highest = value != min(latest)[0]
     elif is_rare:
         note = "last"
-    return GraphOverview(_value_text(definition, value), note or (whose if is_highest else ""), course, is_off)
+    return GraphOverview(text(value), note or (whose if is_highest else ""), course, is_off)
 
 
-def _value_text(definition: GraphDefinition, value: float) -> str:
-    """Return a value as the list shows it. That of a counter is its total, and not the rate that its graph has."""
-    if definition.key.startswith(METRIC) and not definition.key.startswith(_MEAN):
-        return amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
-    return definition.value_text(value)
+def _raw_text(value: float) -> str:
+    return amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
 def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:

@@ -111,8 +111,7 @@ class GraphActions:
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
 
     def _save_table(self, graph: GraphRow) -> None:
-        make = self._table(graph, ",")
-        self._ask_path("csv", lambda: make().encode("utf-8-sig"))
+        self._with_table(graph, ",", lambda make: self._ask_path("csv", lambda: make().encode("utf-8-sig")))
 
     def _save_picture(self, graph: GraphRow) -> None:
         buffer = QBuffer()
@@ -184,15 +183,20 @@ class GraphActions:
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
-        self._in_thread(self._table(graph, "\t"), copy_to_clipboard)
+        self._with_table(graph, "\t", lambda make: self._in_thread(make, copy_to_clipboard))
 
-    def _table(self, graph: GraphRow, separator: str) -> Callable[[], str]:
-        times, title = clock_style(self._panel.view.times), graph.definition.full_title
+    def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], None]) -> None:
+        """Pass on the function that makes the table, as soon as the whole time range is loaded."""
+        if self._panel.is_loading:
+            again = partial(self._with_table, graph, separator, use)
+            self._panel.updated.connect(again, Qt.ConnectionType.SingleShotConnection)
+            return
+        times, title = clock_style(self._panel.view.times), graph.definition.title
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         if any(period.is_reduced for period in graph.data.periods):
             unit += " [older rows can be only extremes: select a shorter range for all samples]"
         columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
-        return partial(graph_table, columns, times, separator)
+        use(partial(graph_table, columns, times, separator))
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""

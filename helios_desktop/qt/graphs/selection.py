@@ -109,7 +109,7 @@ class GraphSelection:
         self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")
         statistics = self.latencies.get(self.rpc) or ["p99"]
         self.statistic = choice.statistic if choice.statistic in statistics else statistics[0]
-        found[LATENCY] = latency_graph(keys, state, self.rpc, self.statistic)
+        found[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
         # A source that measures the disks of the members does not measure the RPCs between them.
         self.latency = WAL_FSYNC if WAL_FSYNC in found and not self.latencies else LATENCY
         for key in self.graphs.keys() - self.standard - found.keys():

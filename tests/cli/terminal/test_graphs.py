@@ -50,3 +50,12 @@ def test_latency_without_percentiles_has_rows_for_average_minimum_and_maximum() 
     shown = screen(PlayedMonitor(guide.observations))
     assert "Latency of append_entries" in shown
     assert re.findall(r"(avg|min|max) .*?([0-9.]+ ms)", shown) == [("avg", "2.5 ms"), ("min", "1 ms"), ("max", "10 ms")]
+
+
+def test_latency_keeps_its_past_when_the_gateway_sends_only_the_mix_of_all_rpcs() -> None:
+    guide = Guide()
+    for kind, p99_ms in ("append_entries", 700), ("aggregated", 4):
+        stats = {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 900, "p99_value_ms": p99_ms}
+        guide.run(5)
+        guide.frame(GATEWAY, "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", kind: stats}}})
+    assert re.search(r"node2 .* 4 ms +700 ms", screen(PlayedMonitor(guide.observations)))

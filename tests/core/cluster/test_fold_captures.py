@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series import ALL_RPCS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, TermChange, summary
 from helios_desktop.core.model.health import Health, Reachability, Writes
@@ -181,7 +181,7 @@ def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
 
 def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> None:
     scene = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
-    series = scene.series.get(SeriesKey("peer", "node-3", "p50"))
+    series = scene.series.get(SeriesKey("peer", "node-3", "p50", rpc=ALL_RPCS))
     assert series is not None
     assert [round(at - START_S) for at in series.breaks_s] == [7]
     assert (series.values > 0).all()

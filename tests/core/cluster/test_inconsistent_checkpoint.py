@@ -14,11 +14,12 @@ from helios_desktop.core.cluster import view
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, restore, store
 from helios_desktop.core.cluster.foreign_checkpoint import restore_checked
 from helios_desktop.core.cluster.history.series import SeriesStore, new_samples
-from helios_desktop.core.cluster.state import ClusterState, RateSample
+from helios_desktop.core.cluster.state import ClusterState, RateSample, Traffic
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.state_at import position_at, state_at
 from tests.cli.command_line import run
@@ -67,15 +68,8 @@ def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> Non
 def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     _before, state, following = real("etcd")
     # Only a tick after the next message reads the counts of an idle connection.
-    idle = {
-        name: replace(
-            observer,
-            traffic=replace(
-                observer.traffic, rate_hz=0.0, rate_samples=(RateSample(state.now_ns, observer.traffic.messages, ()),)
-            ),
-        )
-        for name, observer in state.observers.items()
-    }
+    samples = RateSample(state.now_ns, ()), RateSample(state.now_ns, (0,) * len(Topic))
+    idle = {name: replace(one, traffic=Traffic(rate_samples=samples)) for name, one in state.observers.items()}
     stored = store(replace(state, observers=idle))
     assert restore_checked(stored, FOLD_VERSION) == restore(stored)
     monitor = relayed(state, stored)

@@ -86,6 +86,13 @@ def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
     ]
 
 
+def test_bar_does_not_claim_the_time_of_an_earlier_term() -> None:
+    bars: list[Bar] = []
+    for term, since_s in (5, 0), (6, 100):
+        add_bar(bars, "leader", (since_s * NS, (since_s + 100) * NS), SPAN, Clock(UTC, *SPAN), f"leader, term {term}")
+    assert [(bar.text, bar.since_ns) for bar in bars] == [("leader, term 5", 0), ("leader, term 6", 100 * NS)]
+
+
 def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
     series, store, curves = Series(), SeriesStore(), Curves(SPAN, ["commit_rate"])
     for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):

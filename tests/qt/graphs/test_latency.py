@@ -64,6 +64,17 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
         assert graph(panel).current == current
 
 
+def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: Story) -> None:
+    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 700}
+    live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", "aggregated": stats}}})
+    run(live, 5)
+    show(panel.view, live.monitor)
+    assert entries(drawn(panel).rpc_menu) == ["append_entries", "all RPCs"]
+    for rpc, peak in ("append_entries", 4), ("all RPCs", 700):
+        panel.choose_latency(rpc, "p99")
+        assert max(value for _at_s, _name, value in samples(panel)) == peak
+
+
 def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: Story) -> None:
     for count in range(1, 9):
         go_on(live, 1)

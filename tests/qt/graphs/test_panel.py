@@ -1,5 +1,6 @@
 """The graphs: current values, lanes, and what the user can do with them."""
 
+import dataclasses
 import errno
 import subprocess
 import sys
@@ -277,11 +278,10 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
-    menu = actions.menu(graph(panel))
-    with (
-        mock.patch.object(type(graph(panel).definition), "full_title", "\N{MINUS SIGN}1+ü"),
-        mock.patch.object(actions, "_ask_path") as save,
-    ):
+    shown = graph(panel)
+    shown.definition = dataclasses.replace(shown.definition, title="\N{MINUS SIGN}1+ü")
+    menu = actions.menu(shown)
+    with mock.patch.object(actions, "_ask_path") as save:
         user.choose_in(menu, "Save as CSV…")
     assert save.call_args.args[1]().decode().startswith("\ufeffTime,'-1+ü node2 (ms),")
 
@@ -406,7 +406,9 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await replay.close()
 
 
-async def test_live_graphs_have_all_samples_of_yesterday(panel: GraphsPanel, tmp_path: Path, until: Until) -> None:
+async def test_live_graphs_have_all_samples_of_yesterday(
+    panel: GraphsPanel, actions: GraphActions, tmp_path: Path, until: Until
+) -> None:
     yesterday = await begin(tmp_path / "journal")
     yesterday.go_live()
     for seconds, p99_ms in (20, 4.0), (1, 900.0), (20, 4.0):
@@ -422,7 +424,10 @@ async def test_live_graphs_have_all_samples_of_yesterday(panel: GraphsPanel, tmp
     await until(lambda: panel.known_s[0] < START_S + 60)
     for until_s, count_of_samples in (START_S + 60, 41), (today.now_s, 51):
         panel.range.select(START_S, until_s)
-        await until(lambda: bool(graph(panel).lines))
+        with mock.patch("helios_desktop.qt.graphs.actions.copy_to_clipboard") as copy:
+            actions.copy_data(graph(panel))  # while the range is loading
+            await until(lambda: bool(copy.called))
+        assert len(copy.call_args.args[0].splitlines()) == 1 + count_of_samples
         await until(lambda: not drawn(panel).is_loading)
         values = graph(panel).lines[0].visible.values
         assert (len(values), values.max()) == (count_of_samples, 900)

@@ -1,21 +1,25 @@
 """Without data, the top bar, the banner and every empty graph say why."""
 
 import json
+from functools import partial
 
 import pytest
 
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, standard_graphs
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.qt.wording.absences import commit_absence, latency_absence
+from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.connection_text import connection_summary
 from tests.core.cluster.scene import START_S
 from tests.qt.real_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
 from tests.qt.scene import Story
 
 ONE = GATEWAYS["node-1"]
+GRAPHS = {graph.key: graph for graph in standard_graphs()}
+latency_absence, commit_absence = (partial(graph_absence, GRAPHS[key]) for key in (LATENCY, COMMIT_RATE))
 
 
 @pytest.fixture

@@ -57,8 +57,10 @@ Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean
 _MetricKind = Literal["gauge", "counter", "mean"]
 METRIC_KINDS: Final[tuple[_MetricKind, ...]] = get_args(_MetricKind)
 SeriesKind = Literal[
-    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "measured", _MetricKind
+    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "measured", _MetricKind, "messages"
 ]
+"""Only the checkpoints of earlier versions have "messages"."""
+ALL_RPCS: Final = "all RPCs"
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
 """What the guide's `latency` message has for each kind of RPC. It does not say which period they cover."""
 _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
@@ -84,14 +86,14 @@ class SeriesKey(Struct, frozen=True, order=True):
     """What a series shows.
 
     kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
-              "lag" in entries, "term" is the highest one known, and "messages" the number per second. "gauge" and
-              "counter" are custom metrics as reported; graphs show how fast a counter grows. "measured" is the graph
-              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles;
-              "interval mean" replaces "avg" while that is proved to be a total. "mean" is `Metric.mean` of a histogram
+              "lag" in entries, and "term" is the highest one known. "gauge" and "counter" are custom metrics as
+              reported; graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the
+              `RANGE_STATS` in milliseconds, from a server without percentiles; "interval mean" replaces "avg" while
+              that is proved to be a total. "mean" is `Metric.mean` of a histogram
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
-    rpc:      for a peer, "" for AppendEntries (or the mix of all kinds, if only that is known), otherwise another kind
+    rpc:      for a peer, "" for AppendEntries, another kind, or `ALL_RPCS` while only the mix of all kinds is known
     """
 
     kind: SeriesKind
@@ -420,7 +422,7 @@ class SeriesStore:
     def _add_latency(
         self, state: ClusterState, observer: ObserverState, key_observer: str, last: tuple[Latency, Latency], at_ns: int
     ) -> None:
-        for kind, name, rpc, found, source in _new_statistics(*last):
+        for kind, name, rpc, found in _new_statistics(*last):
             if found is None or not found.count:
                 continue  # statistics of no RPC at all are not a measurement
             percentiles: tuple[tuple[Stat, float | None], ...] = (
@@ -433,7 +435,7 @@ class SeriesStore:
             )
             for stat, value in percentiles:
                 if value is not None:
-                    self._append(SeriesKey(kind, name, stat, key_observer, rpc), value, state, observer, at_ns, source)
+                    self._append(SeriesKey(kind, name, stat, key_observer, rpc), value, state, observer, at_ns)
 
     def _add_ranges(self, state: ClusterState, observer: ObserverState) -> None:
         for name, stats in _ranges(observer).items():
@@ -486,8 +488,6 @@ class SeriesStore:
         for observer in state.observers.values():
             if observer.connection.opened_ns is None or not observer.capabilities.has_connection:
                 continue
-            key = SeriesKey("messages", "", "value", observer.name)
-            self._append(key, observer.traffic.rate_hz, state, observer, now_ns)
             metrics = observer.report.metrics
             # What was reported before the topic was turned off is not a present value.
             if metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS):
@@ -525,7 +525,7 @@ class SeriesStore:
     ) -> None:
         """Add a value that one gateway reported; without `observer`, one of the merged view.
 
-        source: what was measured, if that can change
+        source: who measured it, if that can change
         """
         off_ns = _last_off_ns(state, _TOPICS.get(key.kind))
         if off_ns == math.inf:
@@ -561,8 +561,8 @@ class SeriesStore:
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 
 
-def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None, str]]:
-    """Yield kind, name, RPC, statistics and source for each series that has a new measurement.
+def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:
+    """Yield kind, name, RPC and statistics for each series that has a new measurement.
 
     Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
     does not respond, and those of votes until the next election.
@@ -572,18 +572,18 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
     for name, stats in (after.aggregated or {}).items():
         is_new = stats != (before.aggregated or {}).get(name, stats)
         if stats.p99_value_ms is not None and ((responding or not peers) if is_heartbeat(name) else is_new):
-            yield "rpc", name, "", stats, ""
+            yield "rpc", name, "", stats
     for name, peer in responding.items():
         if peer.append_entries is not None and peer.append_entries.count:
-            yield "peer", name, "", peer.append_entries, "append_entries"
+            yield "peer", name, "", peer.append_entries
         else:
             # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
-            yield "peer", name, "", peer.aggregated, "mixture"
+            yield "peer", name, ALL_RPCS, peer.aggregated
         old = known.get(name, peer)
         if old.request_vote not in (None, peer.request_vote):
-            yield "peer", name, "request_vote", peer.request_vote, ""
+            yield "peer", name, "request_vote", peer.request_vote
         if old.install_snapshot not in (None, peer.install_snapshot):
-            yield "peer", name, "install_snapshot", peer.install_snapshot, ""
+            yield "peer", name, "install_snapshot", peer.install_snapshot
 
 
 def _ranges(observer: ObserverState) -> dict[str, Stats]:
@@ -654,7 +654,16 @@ Versions = Mapping[SeriesKey, int]
 
 _Samples = list[tuple[SeriesKey, SeriesTail]]
 _encode: Final = msgspec.msgpack.Encoder().encode
-_decode: Final = msgspec.msgpack.Decoder(_Samples).decode
+_DECODER: Final = msgspec.msgpack.Decoder(_Samples)
+
+
+def _decode(samples: bytes) -> _Samples:
+    """Earlier versions stored the rate of messages, and the mix of all RPCs under the key of AppendEntries."""
+    return [
+        (replace(key, rpc=ALL_RPCS) if key.kind == "peer" and tail.origin.endswith(" mixture") else key, tail)
+        for key, tail in _DECODER.decode(samples)
+        if key.kind != "messages"
+    ]
 
 
 class SamplesError(ValueError):

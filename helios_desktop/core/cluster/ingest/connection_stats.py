@@ -182,14 +182,14 @@ def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
 
 def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
     samples = traffic.rate_samples
-    if samples and samples[-1].messages == traffic.messages and not traffic.rate_hz:
+    counts = tuple(topic.count for topic in traffic.topics.values())
+    if samples and samples[-1].counts == counts and not any(topic.rate_hz for topic in traffic.topics.values()):
         return traffic
     since_ns = now_ns - _RATE_WINDOW_NS
     begin = 0
     while begin + 1 < len(samples) and samples[begin + 1].at_ns <= since_ns:
         begin += 1
-    counts = tuple(topic.count for topic in traffic.topics.values())
-    samples = (*samples[begin:], RateSample(now_ns, traffic.messages, counts))
+    samples = (*samples[begin:], RateSample(now_ns, counts))
     base = samples[0]
     # There are no samples while nothing arrives, so the last old one counts as if it were at the window's start.
     passed_s = min(max(now_ns - base.at_ns, NS), _RATE_WINDOW_NS) / NS
@@ -197,8 +197,7 @@ def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
     for (topic, known), count in zip(traffic.topics.items(), base.counts, strict=True):
         rate_hz = (known.count - count) / passed_s
         topics[topic] = known if known.rate_hz == rate_hz else replace(known, rate_hz=rate_hz)
-    rate_hz = (traffic.messages - base.messages) / passed_s
-    return replace(traffic, rate_samples=samples, rate_hz=rate_hz, topics=topics)
+    return replace(traffic, rate_samples=samples, topics=topics)
 
 
 def gap_event(gap: Gap, node: str, observation: Observation) -> Event:

@@ -4,14 +4,18 @@ import math
 import random
 from typing import Any
 
+import msgspec
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.series import (
+    ALL_RPCS,
     CAPACITY,
     MAX_METRICS,
     Series,
     SeriesKey,
     SeriesStore,
+    SeriesTail,
     new_samples,
     restore_series,
     split_samples,
@@ -168,7 +172,7 @@ def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vo
     assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
 
-def test_other_kind_of_measurement_begins_a_segment() -> None:
+def test_mix_of_all_rpcs_has_its_own_series() -> None:
     scene = Scene()
     scene.live("node1")
     scene.real_status("node1", "Leader", **mixed(3.0))
@@ -177,15 +181,12 @@ def test_other_kind_of_measurement_begins_a_segment() -> None:
         scene.rest("node1", RestCall.LATENCY, by_rest(p50))
     scene.wait(3)
     scene.real_status("node1", "Leader", **mixed(3.0))  # there is better, recent latency from REST
-    series = scene.series.get(SeriesKey("peer", "node2", "p50"))
-    assert series is not None
-    assert series.values.tolist() == [3.0, 1.5, 1.6]
-    assert breaks(series) == [1]
     for _beat in range(4):
         scene.wait(4)
         scene.real_status("node1", "Leader", **mixed(3.5))
-    assert series.values.tolist() == [3.0, 1.5, 1.6, 3.5]
-    assert breaks(series) == [1, 21]
+    mix = SeriesKey("peer", "node2", "p50", rpc=ALL_RPCS)
+    assert (values(scene, mix), values(scene, replace(mix, rpc=""))) == ([3.0, 3.5], [1.5, 1.6])
+    assert breaks(scene.series.get(mix)) == [21]
 
 
 def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
@@ -323,17 +324,17 @@ def test_merged_series_have_a_break_at_a_blind_span() -> None:
     assert breaks(scene.series.get(SeriesKey("term", "", "value"))) == [10]
 
 
-def test_message_rate_has_a_series_per_connected_gateway() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.phase("node2", Phase.BACKOFF, Cause.REFUSED)
-    for _second in range(15):
-        scene.wait(1)
-        scene.status("node1")
-        scene.status("node1")
-    found = values(scene, SeriesKey("messages", "", "value", "node1"))
-    assert found[-1] == pytest.approx(2)
-    assert values(scene, SeriesKey("messages", "", "value", "node2")) == []
+def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() -> None:
+    def tail(origin: str) -> SeriesTail:
+        return replace(filled(2).tail(0), origin=origin)
+
+    node2, node3 = SeriesKey("peer", "node2", "p50"), SeriesKey("peer", "node3", "p50")
+    stored = [
+        ({"kind": "messages", "name": "", "stat": "value", "observer": "node1"}, tail("node1 ")),
+        (node2, tail("node1 mixture")),
+        (node3, tail("node1 append_entries")),
+    ]
+    assert restore_series([msgspec.msgpack.encode(stored)]).keys() == [replace(node2, rpc=ALL_RPCS), node3]
 
 
 def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:

@@ -126,21 +126,21 @@ def test_message_rate_covers_the_last_ten_seconds() -> None:
         scene.frame("node1", "custom_metrics", {})
         scene.frame("node1", "custom_metrics", {})
         scene.wait(1)
-        assert scene.observer("node1").traffic.rate_hz == 2.0  # from the first second
+        assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0  # from the first second
     observer = scene.observer("node1")
     assert observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0
     assert observer.traffic.topics[Topic.STATUS].rate_hz == 0.0
     scene.wait(5)
-    assert scene.observer("node1").traffic.rate_hz == 1.0
+    assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 1.0
     scene.wait(6)
     observer = scene.observer("node1")
-    assert (observer.traffic.rate_hz, observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz) == (0.0, 0.0)
+    assert observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0
     scene.wait(1)
     assert scene.observer("node1") is observer
     scene.wait(100)
     scene.frame("node1", "custom_metrics", {})
     scene.wait(1)
-    assert scene.observer("node1").traffic.rate_hz == 0.1
+    assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0.1
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
