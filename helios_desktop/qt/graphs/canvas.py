@@ -1,6 +1,5 @@
 """Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the legends."""
 
-import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -43,8 +42,18 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
-from helios_desktop.qt.graphs.legend import MENU_PX, NAME_GAP_PX, TICKS_PX, Legend, Look, Marker, paint_outages, spread
-from helios_desktop.qt.graphs.legend_table import STROKE_PX, LegendTable, values_px
+from helios_desktop.qt.graphs.legend import (
+    MENU_PX,
+    NAME_GAP_PX,
+    TICKS_PX,
+    Legend,
+    Look,
+    Marker,
+    overhang_px,
+    paint_outages,
+    spread,
+)
+from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.time_range import VisibleRange
@@ -120,7 +129,7 @@ class GraphCanvas(QWidget):
         self.enlarged: str | None = None
         self._buttons: dict[Topic, FlatButton] = {}
         self._max_graphs, self._graph_px = 2, 100
-        self._lanes_px = self._graph_count = 0
+        self._lanes_px = self._graph_count = self._overhang_px = 0
         self._drawn_ns = 0
         self._is_stale = False
         self._follower: str | None = None
@@ -278,8 +287,8 @@ class GraphCanvas(QWidget):
 
     @property
     def gutter(self) -> int:
-        """The width of the gutter."""
-        return self._measures.gutter
+        """The width of the gutter. It grows for long labels of a value axis."""
+        return self._measures.gutter + self._overhang_px
 
     @property
     def _plot_px(self) -> int:
@@ -294,8 +303,8 @@ class GraphCanvas(QWidget):
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = {*self.view.state.members, *(line.line.name for line in self.selection.graphs[LATENCY].all_lines)}
         widest = max((measure_text(names.of(name), px) for name in lines), default=0)
-        needed = math.ceil(widest) + sum(values_px(px)) + STROKE_PX + 3 * NAME_GAP_PX
-        return min(max(measures.names, needed), measures.names + measures.gutter // 2)
+        needed = table_px(widest, px, self._look) + NAME_GAP_PX
+        return min(needed, measures.names + measures.gutter // 2)
 
     @property
     def _has_node_lanes(self) -> bool:
@@ -423,7 +432,8 @@ class GraphCanvas(QWidget):
             elif graph.absence and graph.absence in explained:
                 graph.absence = "No data"
             explained.add(graph.absence)
-        if self._plot_px != width:  # the names of other lines need another width
+        self._overhang_px = max((overhang_px(graph, self._measures) for graph in self.graphs), default=0)
+        if self._plot_px != width:  # other names or labels need another width
             self.redraw()
         text = "; ".join(graph.text for graph in self.graphs)
         if text != self.accessibleDescription():
@@ -538,7 +548,7 @@ class GraphCanvas(QWidget):
                     menu.addItems(texts)
                     menu.view().setMinimumWidth(menu.view().sizeHintForColumn(0) + GAP_PX)
                 menu.setCurrentText(current)
-                top, width = round(area.top()) + scaled(20 + row * MENU_PX), self.gutter - scaled(TICKS_PX)
+                top, width = round(area.top()) + scaled(20 + row * MENU_PX), self._measures.gutter - scaled(TICKS_PX)
                 menu.setGeometry(0, top, width, scaled(MENU_PX - 3))
 
     def _button(self, topic: Topic) -> FlatButton:

@@ -1,5 +1,6 @@
 """The text beside a graph: its title and its reading at the left. It needs no pyqtgraph."""
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -27,6 +28,7 @@ MAX_BAND_LABELS: Final = 10
 MENU_PX: Final = 26
 TICKS_PX: Final = 56
 """The part of the gutter for the value axis."""
+_CLEAR_PX: Final = 6
 _MIN_BAND_PX: Final = 3.0
 _MIN_TICK_PX: Final = 22
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
@@ -112,6 +114,13 @@ class Legend:
             y += ui_font(measures.title).pixelSize() + 4
         detail = self.look.names.shorten(reading.detail)
         draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=self._room + NAME_GAP_PX)
+
+
+def overhang_px(graph: GraphRow, measures: Measures) -> int:
+    """Return how much more than `TICKS_PX` the value axis needs to keep clear of the words and menus beside it."""
+    ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
+    widest = max((measure_text(text, measures.axis) for _share, text in ticks), default=0)
+    return max(0, math.ceil(widest) + NAME_GAP_PX + _CLEAR_PX - scaled(TICKS_PX))
 
 
 def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> list[float]:

@@ -8,22 +8,31 @@ from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixm
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
 from helios_desktop.core.graphs.graph import LegendRow
-from helios_desktop.qt.graphs.legend import Legend
+from helios_desktop.qt.graphs.legend import Legend, Look
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
-STROKE_PX: Final = 14
-_COLUMNS: Final = ("at the end", "0000000", "0000000")
+_STROKE_PX: Final = 14
+_COLUMNS: Final = ("at the end", "000 ms", "000 ms")
 """The columns of values have room for these texts at least."""
 _PADDING_PX: Final = 9
 _BOLD: Final = QFont.Weight.DemiBold
 
 
-def values_px(font_px: int) -> list[int]:
+def _values_px(font_px: int) -> list[int]:
     """Return the widths of the columns after the names."""
     return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
+
+
+def table_px(name_px: float, font_px: int, look: Look) -> int:
+    """Return the width of a table whose longest name is this wide, with some room for longer values."""
+    return round(name_px) + (_STROKE_PX + 4) * _has_strokes(look) + sum(_values_px(font_px)) + 3 * _PADDING_PX
+
+
+def _has_strokes(look: Look) -> bool:
+    return any(member.stroke != "solid" for member in look.colours.values())
 
 
 class LegendTable(QTableWidget):
@@ -39,7 +48,7 @@ class LegendTable(QTableWidget):
         self.setShowGrid(False)
         self.setWordWrap(False)
         self.setTabKeyNavigation(False)
-        self.setIconSize(QSize(STROKE_PX, 2))
+        self.setIconSize(QSize(_STROKE_PX, 2))
         self.setEditTriggers(self.EditTrigger.NoEditTriggers)
         self.setSelectionMode(self.SelectionMode.NoSelection)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -72,7 +81,7 @@ class LegendTable(QTableWidget):
         self.setGeometry(place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + (not header.isHidden())))
         self.show()
         texts = [_texts(legend, row) for row in rows]
-        for column, width in enumerate(values_px(px)):
+        for column, width in enumerate(_values_px(px)):
             widest = max(measure_text(line[column], px, _BOLD) for line in texts)
             title_px = 0 if column else measure_text(when, px - 1)
             self.setColumnWidth(column + 1, max(width, round(max(widest, title_px)) + _PADDING_PX))
@@ -88,8 +97,8 @@ class LegendTable(QTableWidget):
         graph, look, theme = legend.graph, legend.look, legend.look.theme
         colour, stroke = legend.pen_of(row.line)
         is_hidden = graph.isolated not in (None, row.line.name)
-        has_stroke = any(member.stroke != "solid" for member in look.colours.values()) and row.line.is_member
-        room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (STROKE_PX + 4) * has_stroke
+        has_stroke = _has_strokes(look) and row.line.is_member
+        room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
         statistic = row.line.name.removeprefix(row.line.member)
         name = fit_name(look.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
         values = (row.value, row.usual, row.peak)
@@ -134,9 +143,9 @@ def _texts(legend: Legend, row: LegendRow) -> list[str]:
 
 
 def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:
-    picture = QPixmap(STROKE_PX, 2)
+    picture = QPixmap(_STROKE_PX, 2)
     picture.fill(Qt.GlobalColor.transparent)
     with QPainter(picture) as painter:
         painter.setPen(QPen(colour, 1, stroke))
-        painter.drawLine(0, 1, STROKE_PX, 1)
+        painter.drawLine(0, 1, _STROKE_PX, 1)
     return QIcon(picture)
