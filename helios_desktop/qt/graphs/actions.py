@@ -22,7 +22,6 @@ from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.event_rows import Priority, Worker
 from helios_desktop.qt.graphs.graph_list import show_latency, toggle_in_view
-from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
@@ -213,5 +212,5 @@ class GraphActions:
         if graph.definition.key == LATENCY:  # the picture has no menus
             name += f"   {panel.selection.rpc} {panel.selection.statistic}"
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
-        table = panel.tables[panel.graphs.index(graph)]
-        return graph_picture(Legend(graph, panel.area_of(graph), panel.drawn[0].look), table, caption)
+        number = panel.graphs.index(graph)
+        return graph_picture(panel.drawn[number], panel.tables[number], caption)

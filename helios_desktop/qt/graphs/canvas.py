@@ -10,8 +10,8 @@ from PySide6.QtCore import (
     QRect,
     QRectF,
     QSettings,
+    QSize,
     Qt,
-    QTimer,
     Signal,
 )
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
@@ -21,7 +21,6 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
-    COMMIT_RATE,
     LAG,
     LATENCY,
     standard_graphs,
@@ -43,6 +42,8 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend import (
+    AXIS_PX,
+    GAP_PX,
     MENU_PX,
     NAME_GAP_PX,
     TICKS_PX,
@@ -66,14 +67,11 @@ from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 if TYPE_CHECKING:
-    from helios_desktop.qt.graphs.date_axis import AxisView
-    from helios_desktop.qt.graphs.plot import Plot
+    from helios_desktop.qt.graphs.stack import GraphStack
 
 _Flag = tuple[QRectF, str, QColor, QColor]
 """A time on the axis: its place, text, background and colour."""
-AXIS_PX: Final = 20
-GAP_PX: Final = 16
-_LANES_GAP_PX: Final = 14
+_LANES_GAP_PX: Final = 6
 _WIDER_GUTTER_PX: Final = 40
 """For the menus of the latency beside the value axis."""
 _NOTE_CHARACTERS: Final = 30
@@ -102,7 +100,6 @@ class GraphCanvas(QWidget):
     """
 
     heights_changed = Signal()
-    plot_added = Signal()
     updated = Signal()
     """`data` is new, or other graphs are shown."""
 
@@ -124,7 +121,6 @@ class GraphCanvas(QWidget):
         self._history = History(self.redraw)
         self._look = Look(view.theme, self._measures, view.times, view.names, {}, (), ())
         self.drawn: Sequence[Legend] = ()
-        self.plots: list[Plot] = []
         self.tables: list[LegendTable] = []
         self.enlarged: str | None = None
         self._buttons: dict[Topic, FlatButton] = {}
@@ -133,7 +129,7 @@ class GraphCanvas(QWidget):
         self._drawn_ns = 0
         self._is_stale = False
         self._follower: str | None = None
-        self._time_axis: AxisView | None = None
+        self.stack: GraphStack | None = None
         self.rpc_menu, self.statistic_menu = self._menu("Kind of RPC"), self._menu("Statistic")
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
@@ -147,7 +143,6 @@ class GraphCanvas(QWidget):
         menu.setAccessibleName(name)
         menu.setProperty("kind", "graph")
         menu.hide()
-        menu.installEventFilter(self)
         menu.activated.connect(self._read_menus)
         return menu
 
@@ -242,7 +237,7 @@ class GraphCanvas(QWidget):
     def set_heights(self, graphs: int, graph_px: int) -> None:
         """Show at most this many graphs of this average height. The first one is higher than the others."""
         self._max_graphs, self._graph_px = graphs, graph_px
-        self.setFixedHeight(self.lanes_px + _LANES_GAP_PX + max(0, graphs * (graph_px + GAP_PX) - 4) + AXIS_PX)
+        self.setFixedHeight(self.lanes_px + _LANES_GAP_PX + graphs * (graph_px + GAP_PX) + AXIS_PX)
         self.redraw()
 
     @property
@@ -268,22 +263,10 @@ class GraphCanvas(QWidget):
         keys = self.shown_keys if self._follower is None else (LAG, self.selection.latency)
         return [self.selection.graphs[key] for key in keys]
 
-    def area_of(self, graph: GraphRow) -> QRectF:
-        """Return where the plot of a graph is; the gutter is at its left."""
-        graphs, top = self.graphs, self.lanes_px + _LANES_GAP_PX
-        if len(graphs) == 1:
-            return QRectF(self.gutter, top, self._plot_px, self.axis_area.top() - top)
-        other = min(self._graph_px, max(_MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))
-        first = other + len(graphs) * (self._graph_px - other)
-        if number := graphs.index(graph):
-            top += first - other + number * (other + GAP_PX)
-        return QRectF(self.gutter, top, self._plot_px, other if number else first)
-
     @property
     def axis_area(self) -> QRectF:
         """The time axis, with the zone in the gutter."""
-        top = self.lanes_px + _LANES_GAP_PX + max(0, len(self._fitting) * (self._graph_px + GAP_PX) - GAP_PX)
-        return QRectF(0, top, self.gutter + self._plot_px, AXIS_PX)
+        return QRectF(0, self.height() - AXIS_PX, self.gutter + self._plot_px, AXIS_PX)
 
     @property
     def gutter(self) -> int:
@@ -349,7 +332,7 @@ class GraphCanvas(QWidget):
         QCoreApplication.postEvent(self, QEvent(QEvent.Type.LayoutRequest))  # Qt delivers it before it paints
 
     def event(self, event: QEvent) -> bool:
-        """Draw if that is due. Mouse and keys act on what is drawn, so they need it too."""
+        """Draw if that is due. The keys act on what is drawn, so they need it too."""
         if (event.type() is QEvent.Type.LayoutRequest or event.isInputEvent()) and self._is_stale:
             self.refresh()
         return super().event(event)
@@ -378,10 +361,9 @@ class GraphCanvas(QWidget):
         self.pointed_ns = at_ns
         for graph in self.graphs:
             graph.read(self._read_ns)
-        self.update(0, 0, self.gutter, self.height())
         self._fill_tables()
-        self._make_room_for_flags()
-        self.update(self.axis_area.toAlignedRect())
+        self._show_times()
+        self.update()
 
     def _show_source(self) -> None:
         source = self.view.source
@@ -439,7 +421,6 @@ class GraphCanvas(QWidget):
         if text != self.accessibleDescription():
             self.setAccessibleDescription(text)
         self._lay_out()
-        self._draw_lines()
         self.update()
         self.updated.emit()
 
@@ -490,19 +471,25 @@ class GraphCanvas(QWidget):
         )
 
     def _lay_out(self) -> None:
-        """Place the words of each graph, and one button for each topic that is turned off."""
-        painters: list[Legend] = []
+        """Draw the plots, and place tables, menus, and one button for each topic that is turned off."""
+        if self.stack is None:
+            return
+        graphs, lane_px, lanes_px = self.graphs, self._measures.lane, self.lanes_px + _LANES_GAP_PX
+        others_px = min(self._graph_px, max(_MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE))) + GAP_PX
+        size = QSize(self.gutter + self._plot_px, self.height())
+        areas = self.stack.arrange(size, self.gutter, lanes_px, len(graphs), others_px)
+        self.drawn = [Legend(graph, area, self._look) for graph, area in zip(graphs, areas, strict=True)]
+        self.stack.box.setYRange(-self.marks_px / lane_px, (self.axis_area.top() - self.marks_px) / lane_px)
+        self.stack.draw(self.drawn, self.scale, self._look, self._drawn_ns)
+        self._show_times()
         shown: list[FlatButton] = []
-        for graph in self.graphs:
+        for graph, area in zip(graphs, areas, strict=True):
             topic = graph.definition.topic
             button = self._button(topic) if topic is not None and graph.is_off and not self.view.is_replay else None
-            area = self.area_of(graph)
-            painters.append(Legend(graph, area, self._look))
             if button is not None and button not in shown:
                 button.adjustSize()
                 button.move(round(area.right()) + NAME_GAP_PX, round(area.center().y() - button.height() / 2))
                 shown.append(button)
-        self.drawn = painters
         for button in self._buttons.values():
             button.setVisible(button in shown)
         self._place_menus()
@@ -515,7 +502,6 @@ class GraphCanvas(QWidget):
         while len(self.tables) < len(self.drawn):
             self.tables.append(LegendTable(self))
             self.tables[-1].isolated.connect(self.redraw)
-            self.tables[-1].installEventFilter(self)
         # The day is on the axis, where there is room for it.
         when = "at the end" if at_ns is None else f"at {point_text(at_ns, clock_style(view.times), with_day=False)}"
         at_ns = at_ns or min(self.data.now_ns, self.scale.until_ns)
@@ -575,59 +561,29 @@ class GraphCanvas(QWidget):
 
     # Drawing
 
-    def _draw_lines(self) -> None:
-        if self._time_axis is None:
-            return
-        from helios_desktop.qt.graphs.plot import Plot  # noqa: PLC0415 - pyqtgraph is slow to import
-
-        self._time_axis.draw(self.axis_area, self.scale, self._look, self._drawn_ns)
-        self._time_axis.show()
-        self._make_room_for_flags()
-        while len(self.plots) < len(self.drawn):
-            self.plots.append(Plot(self))
-            self.plots[-1].box.setXLink(self._time_axis.box)
-            self.plot_added.emit()
-        effects = [graph for graph in self.graphs if graph.definition.key == COMMIT_RATE] or self.graphs[-1:]
-        for plot, legend in zip(self.plots, self.drawn, strict=False):
-            plot.draw(legend, is_effect=legend.graph in effects)
-        for number, plot in enumerate(self.plots):
-            plot.setVisible(number < len(self.drawn))
-
-    def _load_pyqtgraph(self) -> None:
-        from helios_desktop.qt.graphs.date_axis import AxisView  # noqa: PLC0415 - pyqtgraph is slow to import
-
-        if self._time_axis is None:
-            self._time_axis = AxisView(self)
-        self._draw_lines()
-        self.update()
-
-    def paintEvent(self, event: QPaintEvent) -> None:
+    def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw what is around the plots."""
         painter = QPainter(self)
         theme = self.view.theme
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
             return
-        # The pointer repaints only a part.
-        is_needed = event.region().intersects
-        if is_needed(QRect(0, 0, self.width(), self.lanes_px + _LANES_GAP_PX)) or self.focus is not None:
-            if not self.view.has_graphs:
-                area = QRectF(self.gutter, self.marks_px, self._plot_px, self.axis_area.top() - self.marks_px)
-                paint_outages(painter, self._look, self.scale, area)
-            self._paint_marks(painter)
-            self._paint_lanes(painter)
+        if self.stack is None:  # the first import of pyqtgraph after an installation takes seconds
+            draw_text(
+                painter, self.width() / 2, self.height() / 2, "Loading…", theme.text_tertiary, self._measures.axis
+            )
+            return
+        if not self.view.has_graphs:
+            area = QRectF(self.gutter, self.marks_px, self._plot_px, self.axis_area.top() - self.marks_px)
+            paint_outages(painter, self._look, self.scale, area)
+        self._paint_marks(painter)
+        self._paint_lanes(painter)
         for graph in self.drawn:
             graph.paint(painter)
-            if self._time_axis is None:  # its first import after an installation takes seconds
-                at = graph.area.center()
-                draw_text(painter, at.x(), at.y(), "Loading…", theme.text_tertiary, self._measures.axis)
-        if is_needed(self.axis_area.toRect()) or self.view.is_replay:
-            self._paint_axis(painter)
+        self._paint_axis(painter)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
-        if self._time_axis is None:
-            QTimer.singleShot(0, self, self._load_pyqtgraph)
 
     def _paint_marks(self, painter: QPainter) -> None:
         """Draw the numbers of an incident's timeline. Those that are close together stand side by side."""
@@ -690,15 +646,15 @@ class GraphCanvas(QWidget):
         view, area, px = self.view, self.axis_area, self._measures.axis
         middle = area.center().y()
         draw_text(painter, 0, middle, axis_title(self.scale, view.times, view.present_ns), view.theme.text_tertiary, px)
-        if view.has_position:
-            draw_marker(painter, self.gutter + self.scale.clip(view.now_ns), 0, area.top(), view.theme.accent)
         for place, text, fill, colour in self._flags():
             painter.fillRect(place, fill)
             draw_text(painter, place.center().x() - measure_text(text, px) / 2, middle, text, colour, px)
 
-    def _make_room_for_flags(self) -> None:
-        if self._time_axis is not None:
-            self._time_axis.axis.avoid([QRectF(at.x() - 4, 0, at.width() + 8, AXIS_PX) for at, *_ in self._flags()])
+    def _show_times(self) -> None:
+        if self.stack is not None:
+            replay_ns = self.view.now_ns if self.view.has_position else None
+            self.stack.box.show_times((replay_ns, self.pointed_ns, self.pinned_ns), self.view.theme)
+            self.stack.axis.avoid([place.adjusted(-4, 0, 4, 0) for place, *_ in self._flags()])
 
     def _time_text(self, at_ns: int) -> str:
         view, scale = self.view, self.scale
@@ -706,7 +662,7 @@ class GraphCanvas(QWidget):
         return point_text(at_ns, view.times, with_day=days > 1)
 
     def _flags(self) -> list[_Flag]:
-        """Return the times of the replay, the pointer and the present."""
+        """Return the times of the replay, the pointer and the present, except those that a later one covers."""
         view, theme, scale, area = self.view, self.view.theme, self.scale, self.axis_area
 
         def flag(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> _Flag:
@@ -723,10 +679,8 @@ class GraphCanvas(QWidget):
         if (pointed_ns := self.visible_time(self.pointed_ns)) and pointed_ns != pinned_ns:
             flags.append(flag(pointed_ns, self._time_text(pointed_ns), theme.surface, theme.text))
         if self.range.selected is None and not view.is_replay:
-            present = flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0)
-            if not any(present[0].intersects(place) for place, *_ in flags):
-                flags.append(present)
-        return flags
+            flags.insert(0, flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0))
+        return [one for at, one in enumerate(flags, 1) if not any(one[0].intersects(later[0]) for later in flags[at:])]
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

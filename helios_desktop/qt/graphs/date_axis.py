@@ -6,9 +6,8 @@ from typing import Any, Final
 import pyqtgraph as pg
 from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QFontMetrics, QPainter
-from PySide6.QtWidgets import QGraphicsScene, QWidget
 
-from helios_desktop.core.graphs.time_axis import TimeScale, time_ticks
+from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Look
@@ -30,6 +29,7 @@ class DateAxis(pg.AxisItem):
         self._labels: dict[float, str] = {}
         self._covered: Sequence[QRectF] = ()
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        self.setCursor(Qt.CursorShape.OpenHandCursor)
         box.scene().addItem(self)
 
     def draw(self, area: QRectF, look: Look, now_ns: int) -> None:
@@ -42,6 +42,11 @@ class DateAxis(pg.AxisItem):
         self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setHeight(max(round(area.height()), QFontMetrics(font).height()))
         self.setGeometry(area)
+
+    def mouseClickEvent(self, event: Any) -> None:
+        """Pin no time. A double click goes to the linked box, as a drag and the wheel do."""
+        if event.double():
+            super().mouseClickEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
@@ -65,36 +70,3 @@ class DateAxis(pg.AxisItem):
                 free.append(label)
                 taken.append(label[0])
         super().drawPicture(painter, line, [], free)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-
-
-class TimeView(pg.GraphicsView):
-    """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles mouse and repaints."""
-
-    def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent, background=None)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        for part in (self, self.viewport()):
-            part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
-        self.setStyleSheet("background: transparent")
-        # Items invalidate themselves while they are painted, which would paint each frame four times.
-        self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
-        self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
-        self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
-        self.box.disableAutoRange()
-        self.scene().addItem(self.box)
-
-
-class AxisView(TimeView):
-    """The time axis that lanes and graphs share."""
-
-    def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent)
-        self.axis = DateAxis(self.box)
-
-    def draw(self, area: QRectF, scale: TimeScale, look: Look, now_ns: int) -> None:
-        """Show the scale at the right end of this area of the parent."""
-        self.setGeometry(area.toRect())
-        place = QRectF(area.width() - scale.width_px, 0, scale.width_px, area.height())
-        self.box.setGeometry(place)
-        self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
-        self.axis.draw(place, look, now_ns)

@@ -23,6 +23,9 @@ from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.widgets.painting import measure_text
 
+AXIS_PX: Final = 20
+GAP_PX: Final = 16
+"""Between two plots."""
 NAME_GAP_PX: Final = 10
 MAX_BAND_LABELS: Final = 10
 MENU_PX: Final = 26

@@ -1,53 +1,34 @@
-"""A graph as a picture. It needs pyqtgraph's exporters, so it is imported when one is asked for."""
+"""A graph as a picture. It needs pyqtgraph, so it is imported when one is asked for."""
 
-from typing import Any, Final
-
-from pyqtgraph.exporters import ImageExporter
-from PySide6.QtCore import QPoint, QRectF, Qt
+from PySide6.QtCore import QPoint, QRect, QSize, Qt
 from PySide6.QtGui import QImage, QPainter, QRegion
-from PySide6.QtWidgets import QGraphicsRectItem, QWidget
+from PySide6.QtWidgets import QWidget
 
-from helios_desktop.qt.graphs.date_axis import DateAxis
-from helios_desktop.qt.graphs.legend import Legend
+from helios_desktop.qt.graphs.legend import AXIS_PX, GAP_PX, Legend
 from helios_desktop.qt.graphs.painting import draw_text
-from helios_desktop.qt.graphs.plot import Plot
-
-_ROW_PX: Final = 22
+from helios_desktop.qt.graphs.stack import GraphStack
 
 
-class _Words(QGraphicsRectItem):
-    """The legend and the caption, in the coordinates of the legend."""
-
-    def __init__(self, area: QRectF, legend: Legend, caption: str) -> None:
-        super().__init__(area)
-        self._legend, self._caption = legend, caption
-
-    def paint(self, painter: QPainter, _option: object, _widget: object = None) -> None:
-        look, y = self._legend.look, self.rect().bottom() - _ROW_PX / 2
-        self._legend.paint(painter)
-        draw_text(painter, 0, y, self._caption, look.theme.text_secondary, look.measures.body)
-
-
-def graph_picture(legend: Legend, table: QWidget, caption: str) -> QImage:
+def graph_picture(shown: Legend, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen."""
-    plot, area, look = Plot(None), legend.area, legend.look
-    plot.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
-    plot.setBackgroundBrush(look.theme.background)
-    plot.draw(legend)
-    plot.resize(round(area.right()) + look.measures.names, plot.height() + 2 * _ROW_PX)
-    axis, words = DateAxis(plot.box), _Words(QRectF(plot.geometry()), legend, caption)
-    axis.setRange(*plot.box.viewRange()[0])
-    axis.draw(QRectF(area.left(), plot.box.geometry().bottom(), area.width(), _ROW_PX), look, legend.graph.data.now_ns)
-    words.setY(-plot.geometry().top())
-    plot.scene().addItem(words)
-    plot.show()  # a hidden view does not lay out its scene
-    exporter: Any = ImageExporter(plot.scene())
-    exporter.parameters()["width"] = round(plot.width() * plot.devicePixelRatioF())
-    picture: QImage = exporter.export(toBytes=True)
-    if not table.isHidden():
-        with QPainter(picture) as painter:
-            painter.scale(plot.devicePixelRatioF(), plot.devicePixelRatioF())
-            table.render(painter, table.pos() - QPoint(0, plot.y()), QRegion(), QWidget.RenderFlag.DrawChildren)
-    plot.hide()
-    plot.deleteLater()
+    stack, look, data = GraphStack(None), shown.look, shown.graph.data
+    stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
+    size = QSize(round(shown.area.right()), round(shown.area.height()) + GAP_PX + AXIS_PX)
+    (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
+    legend = Legend(shown.graph, area, look)
+    stack.draw([legend], data.scale, look, data.now_ns)
+    picture = QImage(
+        (size + QSize(look.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
+    )
+    picture.setDevicePixelRatio(table.devicePixelRatioF())
+    picture.fill(look.theme.background)
+    with QPainter(picture) as painter:
+        stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
+        legend.paint(painter)
+        draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, look.theme.text_secondary, look.measures.body)
+        if not table.isHidden():
+            at = table.pos() + QPoint(0, round(area.top() - shown.area.top()))
+            table.render(painter, at, QRegion(), QWidget.RenderFlag.DrawChildren)
+    stack.hide()
+    stack.deleteLater()
     return picture

@@ -8,19 +8,18 @@ import numpy as np
 import pyqtgraph as pg
 from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QGraphicsWidget
 
 from helios_desktop.core.graphs.bands import label_order, label_sides
 from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
-from helios_desktop.qt.graphs.date_axis import TimeView
-from helios_desktop.qt.graphs.legend import MAX_BAND_LABELS, NAME_GAP_PX, Legend
+from helios_desktop.qt.graphs.legend import GAP_PX, MAX_BAND_LABELS, NAME_GAP_PX, Legend
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
 
-_GAP_PX: Final = 8
+_MARGIN_PX: Final = GAP_PX // 2
 _MAX_NOTE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
@@ -29,48 +28,49 @@ def _data_item() -> Any:
     return pg.PlotDataItem(antialias=True, skipFiniteCheck=True, dynamicRangeLimit=None)
 
 
-class Plot(TimeView):
-    """A graph with its value axis. Its parent handles the mouse, since the lanes share the time axis.
+class Plot:
+    """The `item` of a graph. The y of its `box` is `AxisRange.position`.
 
-    box:    its x is in seconds since the epoch, and its y is `AxisRange.position`
-    labels: the words in the plot, and where they are in the box. No line passes through them
+    labels: the words in the plot, and where they are in its `area`. No line passes through them
     """
 
-    def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent)
-        self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
-        self._axis.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
-        self._axis.autoSIPrefix = False  # it lays out the title of the axis again with each range
-        self.scene().addItem(self._axis)
+    def __init__(
+        self,
+    ) -> None:
+        self.left: Any = pg.AxisItem("left", pen=pg.mkPen(None), maxTickLength=0)
+        self.item: Any = pg.PlotItem(axisItems={"left": self.left}, enableMenu=False)
+        self.box: Any = self.item.getViewBox()
+        self.item.setEnabled(False)  # the `TimeBox` takes the mouse
+        self.item.hideAxis("bottom")
+        self.item.hideButtons()
+        QGraphicsWidget.layout(self.item).setContentsMargins(0, 0, 0, 0)  # pyqtgraph hides this method
+        self.left.autoSIPrefix = False  # it lays out the title of the axis again with each range
+        self.left.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
         self._used = Counter[str]()
         self.labels: list[tuple[str, QRectF]] = []
 
-    def draw(self, legend: Legend, *, is_effect: bool = True) -> None:
-        """Show the graph of this legend, in its area of the parent. If `is_effect`, outages are labelled."""
+    @property
+    def area(self) -> QRectF:
+        """The part of the scene from the lowest to the highest value. The box has a margin above and below it."""
+        return QRectF(self.box.mapRectToScene(self.box.rect())).adjusted(0, _MARGIN_PX, 0, -_MARGIN_PX)
+
+    def draw(self, legend: Legend, *, is_effect: bool) -> None:
+        """Show the graph of this legend. If `is_effect`, outages are labelled."""
         self._is_effect = is_effect
         self._legend, graph, look, area = legend, legend.graph, legend.look, legend.area
         axis, scale = graph.axis, graph.data.scale
         self._used.clear()
-        self.setGeometry(area.adjusted(-area.left(), -_GAP_PX, 1, _GAP_PX).toRect())
-        # The box is higher than the axis, so that it does not cut a line at the lowest or the highest value.
         low, top = axis.position(np.array([axis.low, axis.top]))
         self._pixel = scale.span_ns / NS / area.width(), (top - low) / (area.height() - 1)
-        self.box.setGeometry(QRectF(area.left(), _GAP_PX - 1, area.width(), area.height() + 2))
-        margin = 1.5 * self._pixel[1]
-        self._axis.setLogMode(axis.is_log)
-        self.box.setYRange(low - margin, top + margin)
-        if self.box.linkedView(self.box.XAxis) is None:
-            self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
-        else:
-            self.box.linkedXChanged()  # a link goes by the position on the screen, and does not notice a move
+        margin = (_MARGIN_PX + 0.5) * self._pixel[1]
+        self.left.setLogMode(axis.is_log)
+        self.box.setRange(xRange=[at / NS for at in scale[:2]], yRange=(low - margin, top + margin), padding=0)
         self.box.updateMatrix()  # now, since a new label takes its size from it
         ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
-        self._axis.setWidth(area.left())
-        self._axis.setGeometry(QRectF(0, _GAP_PX - 1, area.left(), area.height() + 2))
-        self._axis.setTickFont(ui_font(look.measures.axis))
-        self._axis.setTextPen(look.theme.text_tertiary)
-        self._axis.setTicks([ticks])
+        self.left.setTickFont(ui_font(look.measures.axis))
+        self.left.setTextPen(look.theme.text_tertiary)
+        self.left.setTicks([ticks])
         for position, _text in ticks:  # `showGrid` makes a frame several times slower
             self._rule(position, 0, pg.mkPen(look.theme.hairline))
         for marker in look.markers:
@@ -105,6 +105,7 @@ class Plot(TimeView):
         if until_s >= max(since_s, first_s) and since_s < last_s:
             region = self._item("region", 0, lambda: pg.LinearRegionItem(movable=False, pen=pg.mkPen(None)))
             region.setBrush(brush)
+            region.setSpan(_MARGIN_PX / self.box.height(), 1 - _MARGIN_PX / self.box.height())
             until_s = max(min(until_s, last_s), since_s + _MIN_BAND_PX * self._pixel[0])
             region.setRegion((max(since_s, first_s), until_s))
 
@@ -154,7 +155,7 @@ class Plot(TimeView):
             self._dots(np.array([at_s]), np.array([value]), theme.warning, 6)
 
     def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
-        pen, ratio = pg.mkPen(colour, style=style), self.devicePixelRatioF()
+        pen, ratio = pg.mkPen(colour, style=style), self.item.getViewWidget().devicePixelRatioF()
         # Copies side by side, one pixel of the device each: Qt takes up to a hundred times as long for a wider pen.
         steps = [step / ratio for step in range(1, round(ratio))]
         for right, up in ((0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)):
@@ -212,7 +213,7 @@ class Plot(TimeView):
         graph, look, size = self._legend.graph, self._legend.look, self._legend.area.size()
         font, width, scale = ui_font(look.measures.axis), measure_text(text, look.measures.axis), graph.data.scale
         marks = [scale.x_of(marker.at_ns) for marker in look.markers]
-        lefts = [x + direction * _GAP_PX - width * (direction < 0) for x, direction in sides]
+        lefts = [x + direction * _MARGIN_PX - width * (direction < 0) for x, direction in sides]
         for left in sorted(lefts, key=lambda left: any(left - 3 <= x <= left + width + 3 for x in marks)):
             since_ns, until_ns = scale.at(left - 3), scale.at(left + width + 3)
             values = [extents(line.points, since_ns / NS, until_ns / NS) for line in graph.lines]
@@ -225,6 +226,9 @@ class Plot(TimeView):
                     label = self._item("label", 2, lambda: pg.TextItem(anchor=(0.5, 0.5)))
                     label.setFont(font)
                     label.setText(text, colour)
-                    label.setPos(scale.at(place.center().x()) / NS, self.box.viewRange()[1][1] - y * self._pixel[1])
+                    label.setPos(
+                        scale.at(place.center().x()) / NS,
+                        self.box.viewRange()[1][1] - (y + _MARGIN_PX) * self._pixel[1],
+                    )
                     self.labels.append((text, place))
                     return

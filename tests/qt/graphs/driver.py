@@ -1,11 +1,14 @@
 """Feeds a panel of graphs, and reads what it shows."""
 
 from PySide6.QtCore import QPoint, Qt
+from PySide6.QtGui import QTextDocumentFragment
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.stack import GraphStack
+from tests.qt import user
 from tests.qt.recordings import go_on
 from tests.qt.scene import NS, Story
 
@@ -29,6 +32,7 @@ def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
 
 def drawn(panel: GraphsPanel) -> GraphsPanel:
     """Return the panel as the next paint would find it."""
+    panel.load_pyqtgraph()
     QApplication.sendPostedEvents(panel)
     return panel
 
@@ -47,8 +51,13 @@ def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, 
 
 
 def labels(panel: GraphsPanel) -> set[str]:
-    drawn(panel)._load_pyqtgraph()
-    return {text for text, _place in panel.plots[0].labels}
+    return {text for text, _place in stack(panel).plots[0].labels}
+
+
+def stack(panel: GraphsPanel) -> GraphStack:
+    found = drawn(panel).stack
+    assert found is not None
+    return found
 
 
 def legend(panel: GraphsPanel) -> list[list[str]]:
@@ -67,10 +76,20 @@ def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
 def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
     """Return the pixel of a time in the first graph."""
     start_ns, end_ns = drawn(panel).visible_ns()
-    area = panel.area_of(drawn(panel).graphs[0])
+    area = panel.drawn[0].area
     return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
 
 
-def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
-    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=place(panel, first_s))
-    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=place(panel, last_s))
+def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None:
+    window, first, last = panel.window().windowHandle(), place(panel, first_s, y), place(panel, last_s, y)
+    QTest.mousePress(window, Qt.MouseButton.LeftButton, pos=first)
+    for at in ((first + last) / 2, last):
+        user.point(panel, at)
+    QTest.mouseRelease(window, Qt.MouseButton.LeftButton, pos=last)
+
+
+def tip(panel: GraphsPanel, at: QPoint) -> str:
+    """Point at this pixel, and return the tool tip as plain text."""
+    user.point(panel, at - QPoint(1, 0))
+    user.point(panel, at)
+    return QTextDocumentFragment.fromHtml(panel.toolTip()).toPlainText()

@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run
+from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run, tip
 from tests.qt.recordings import go_on
 from tests.qt.scene import NS, START_S, Story, show
 
@@ -77,6 +77,6 @@ def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: Story) -> None
 def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
     panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)])
     assert "switch replaced" in labels(panel)
-    assert panel.tip_at(place(panel, START_S + 20).toPointF()) == "switch replaced"
+    assert tip(panel, place(panel, START_S + 20)) == "switch replaced"
     panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "https://tickets.example.org/browse/OPS-1", 0)])
     assert "https://tickets.example.org/b…" in labels(panel)

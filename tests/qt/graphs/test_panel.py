@@ -12,9 +12,9 @@ from unittest import mock
 
 import msgspec
 import pytest
-from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtCore import QPoint, QSettings
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication, QFileDialog, QMessageBox
 from pytestqt.qtbot import QtBot
 
@@ -38,7 +38,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, labels, legend, place, reading, run, samples
+from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, show, view_of
@@ -187,9 +187,9 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
 ) -> None:
     show(view, recorded.monitor)
     activated = QSignalSpy(panel.event_activated)
-    QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=place(panel, recorded.now_s - 3, y=10))
+    user.click(panel, place(panel, recorded.now_s - 3, y=10))
     assert recorded.monitor.log[activated.at(0)[0]].at_ns == drawn(panel).lanes.leads[-1].since_ns
-    assert drawn(panel).tip_at(QPointF(place(panel, recorded.now_s - 3, y=10))).startswith("Leader node2")
+    assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader node2")
     panel.close_files()
 
 
@@ -327,7 +327,7 @@ def test_graph_is_copied_as_data_and_as_picture(
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
     actions.copy_picture(graph(panel))
-    picture, area = QGuiApplication.clipboard().image(), panel.area_of(graph(panel)).toRect()
+    picture, area = QGuiApplication.clipboard().image(), panel.drawn[0].area.toRect()
     assert picture.width() >= panel.width()
     for x in (0, area.right() - 40, area.right() + 10):  # reading, lines, names
         assert any(picture.pixelColor(x + at, y).lightness() > 110 for at in range(20) for y in range(area.height()))
@@ -344,7 +344,7 @@ def test_lines_are_drawn_after_the_first_paint(
 
     def has_line() -> bool:
         picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
-        area = panel.area_of(drawn(panel).graphs[0]).toRect()
+        area = drawn(panel).drawn[0].area.toRect()
         # Brighter than the grid, which has the colour of hairlines.
         return any(picture.pixelColor(x, y).lightness() > 150 for y in range(area.top() + 2, area.bottom() - 2))
 
@@ -532,10 +532,8 @@ def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
 
 def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     show(view, live.monitor)
-    before, at = drawn(panel).scale, panel.axis_area.center().toPoint()
-    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=at)
-    QTest.mouseMove(panel, at + QPoint(100, 0))
-    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=at + QPoint(100, 0))
+    before = drawn(panel).scale
+    drag(panel, before.at(200) / NS, before.at(300) / NS, y=round(panel.axis_area.center().y()))
     assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
 
 
@@ -593,22 +591,21 @@ def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPan
     assert "latency" in [row.definition.key for row in panel.graphs]
 
 
-def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
+def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
     show(panel.view, live.monitor)
     panel.range.select(START_S - 100, START_S)
-    drawn(panel)._load_pyqtgraph()
     for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
         panel.resize(width, panel.height())
         panel.enlarge(enlarged)
-        for plot in drawn(panel).plots[: len(panel.graphs)]:
+        for plot in stack(panel).plots[: len(panel.graphs)]:
             assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)
 
 
 def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
     run(live, 20)
     show(panel.view, live.monitor)
-    qtbot.waitUntil(lambda: bool(panel.plots))
-    scene: Any = panel.plots[0].scene()
+    qtbot.waitUntil(lambda: panel.stack is not None)
+    scene: Any = stack(panel).scene()
     for p99_ms in (4, 900):  # the second frame has another axis, and a new label
         run(live, 2, p99_ms)
         panel.redraw()

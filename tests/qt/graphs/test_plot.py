@@ -1,6 +1,6 @@
 """No peak, lone sample or gap disappears from a plot, and its words stay clear of its lines."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
@@ -9,7 +9,8 @@ import pyqtgraph as pg
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from PySide6.QtCore import QRectF
+from PySide6.QtCore import QSize
+from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.history.series import RANGE_STATS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
@@ -25,11 +26,25 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Legend, Look, spread
 from helios_desktop.qt.graphs.plot import Plot
+from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 
 pytestmark = pytest.mark.usefixtures("qapp")
 START_S = 1_800_000_000
+_STACKS: list[GraphStack] = []
+
+
+@pytest.fixture(autouse=True)
+def _delete_stacks() -> Iterator[None]:
+    yield
+    while _STACKS:
+        _STACKS[-1].hide()
+        _STACKS.pop().deleteLater()
+
+
+def picture_of(plot: Plot) -> QImage:
+    return next(stack for stack in _STACKS if plot in stack.plots).grab().toImage()
 
 
 def plot_of(
@@ -53,15 +68,17 @@ def plot_of(
         outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
     look = Look(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
-    plot = Plot(None)
-    plot.setBackgroundBrush(DARK.background)
-    plot.draw(Legend(graph, QRectF(100, 0, 1_000, 100), look))
-    return plot
+    stack = GraphStack(None)
+    stack.setBackgroundBrush(DARK.background)
+    (area,) = stack.arrange(QSize(1_100, 136), 100, 0, 1, 0)
+    stack.draw([Legend(graph, area, look)], scale, look, scale.until_ns)
+    _STACKS.append(stack)
+    return stack.plots[0]
 
 
 def line_at(plot: Plot, x: int) -> list[int]:
     """Return the heights at which the line is near `x`, from 0 at the top to 100."""
-    picture = plot.grab().toImage()
+    picture = picture_of(plot)
     return [y - 8 for y in range(116) for near in range(98, 103) if picture.pixelColor(x + near, y).lightness() > 110]
 
 
@@ -78,7 +95,7 @@ def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int,
 
 
 def test_time_without_data_is_hatched() -> None:
-    picture = plot_of(np.ones(3), breaks=(1,)).grab().toImage()
+    picture = picture_of(plot_of(np.ones(3), breaks=(1,)))
     assert 5 < sum(picture.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
 
 
@@ -92,8 +109,8 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
     }
     graph, data = GraphRow(range_graphs(series)[0]), plot._legend.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
-    plot.draw(Legend(graph, plot._legend.area, plot._legend.look))
-    picture = plot.grab().toImage()
+    plot.draw(Legend(graph, plot._legend.area, plot._legend.look), is_effect=True)
+    picture = picture_of(plot)
     assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
 
 
@@ -115,7 +132,7 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
     assert (curve.opts["pen"].widthF(), curve.opts["pen"].isCosmetic()) == (1, True)
     assert len(curve.getData()[0]) < 2_100
     assert not any(plot.box.autoRangeEnabled())
-    assert not plot._axis.grid
+    assert not plot.left.grid
 
 
 @pytest.mark.parametrize("rate", [0.0, 5.0, 12.0, 20.0, 50.0])
@@ -129,7 +146,7 @@ def test_longest_outage_is_labelled_first_and_no_line_passes_through_a_label(rat
 
 @pytest.mark.parametrize("is_proved", [False, True])
 def test_only_what_is_proved_is_red(is_proved: bool) -> None:
-    picture = plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved).grab().toImage()
+    picture = picture_of(plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved))
     colours = [picture.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
     assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_proved
     assert any(picture.pixelColor(x, 60) != DARK.background for x in range(605, 635))
@@ -155,14 +172,14 @@ def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
     plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
     graph = plot._legend.graph
     graph.definition = replace(graph.definition, high=10**1.5)
-    plot.draw(plot._legend)
+    plot.draw(plot._legend, is_effect=True)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
     x, y = plot._items["curve"][-1].getData()
     assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
 
 
 def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Plot, "devicePixelRatioF", lambda _plot: 2.0)
+    monkeypatch.setattr(GraphStack, "devicePixelRatioF", lambda _plot: 2.0)
     plot = plot_of(np.ones(99))
     shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
     assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)

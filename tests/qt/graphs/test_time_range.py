@@ -27,7 +27,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run
+from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run, stack
 from tests.qt.scene import NS, START_S, Story, show
 from tests.systems import sets_time_zone
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
@@ -89,8 +89,9 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert not view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
+    user.point(panel.tables[0])
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
-    QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
+    user.double_click(panel, QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
     assert selected.at(1) == [None]
@@ -102,7 +103,7 @@ def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, l
     at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
     nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
     wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
-    QApplication.sendEvent(panel, wheel)
+    QApplication.sendEvent(stack(panel).viewport(), wheel)
     assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
 
@@ -176,9 +177,7 @@ def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(pan
 
 def times_on_axis(panel: GraphsPanel) -> list[str]:
     with mock.patch.object(pg.AxisItem, "drawPicture") as draw:
-        drawn(panel)._load_pyqtgraph()
-        assert panel._time_axis is not None
-        panel._time_axis.grab()
+        stack(panel).grab()
     return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
 
 

@@ -235,4 +235,4 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
     window.view.navigator.open_incident(incident)
     QApplication.sendPostedEvents()
     assert updated.count() == 1
-    assert [one.area for one in charts.drawn] == [charts.area_of(graph) for graph in charts.graphs]
+    assert [one.graph for one in charts.drawn] == charts.graphs

@@ -32,6 +32,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
+from tests.qt.graphs.driver import stack
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, fill, press
@@ -293,7 +294,8 @@ def stop_all(live: Story) -> None:
 
 def turn_wheel(widget: QWidget, notches: int) -> None:
     at, buttons, keys = QPointF(widget.rect().center()), Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier
-    event = QWheelEvent(at, at, QPoint(), QPoint(0, 120 * notches), buttons, keys, Qt.ScrollPhase.NoScrollPhase, False)
+    turn = QPoint(0, 120 * notches)
+    event = QWheelEvent(at, widget.mapToGlobal(at), QPoint(), turn, buttons, keys, Qt.ScrollPhase.NoScrollPhase, False)
     QApplication.sendEvent(widget, event)
 
 
@@ -309,7 +311,7 @@ async def test_present_is_in_view_whatever_the_user_holds(
     await loaded(watching, until)
     watching.grab()
     rows = timeline.rows
-    turn_wheel(panels.charts if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
+    turn_wheel(stack(panels.charts).viewport() if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
     panels.charts.refresh()
     first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
 

@@ -1,0 +1,67 @@
+"""The plots and their time axis in one pyqtgraph layout. This module is imported after the first paint."""
+
+from collections.abc import Sequence
+from typing import Any
+
+import pyqtgraph as pg
+from PySide6.QtCore import QRectF, QSize, Qt
+from PySide6.QtGui import QMouseEvent
+from PySide6.QtWidgets import QGraphicsScene, QGraphicsWidget, QWidget
+
+from helios_desktop.core.graphs.definitions import COMMIT_RATE
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.graphs.date_axis import DateAxis
+from helios_desktop.qt.graphs.legend import AXIS_PX, Legend, Look
+from helios_desktop.qt.graphs.plot import Plot
+from helios_desktop.qt.graphs.time_box import TimeBox
+
+
+class GraphStack(pg.GraphicsLayoutWidget):
+    """A transparent view, with `box` above all plots. Its parent paints lanes and gutter, and causes the repaints."""
+
+    def __init__(self, parent: QWidget | None) -> None:
+        super().__init__(parent)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        pg.setConfigOption("mouseRateLimit", 0)  # it would drop the last move
+        self.setBackgroundBrush(Qt.BrushStyle.NoBrush)
+        self.setStyleSheet("GraphStack { background: transparent }")
+        self.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self.setContextMenuPolicy(Qt.ContextMenuPolicy.NoContextMenu)
+        # Items invalidate themselves while they are painted, which would paint each frame four times.
+        self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
+        self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
+        self.ci.setSpacing(0)
+        self.box: Any = TimeBox()
+        self.scene().addItem(self.box)
+        self.axis, self.plots = DateAxis(self.box), list[Plot]()
+
+    def arrange(self, size: QSize, gutter: int, lanes_px: int, count: int, others_px: int) -> list[QRectF]:
+        """Return the areas of `count` plots. The first one gets the height that lanes and other plots leave."""
+        while len(self.plots) < count:
+            self.plots.append(Plot())
+            self.ci.addItem(self.plots[-1].item, len(self.plots), 0)
+        self.ci.setContentsMargins(0, lanes_px, 0, AXIS_PX)
+        for number, plot in enumerate(self.plots):
+            plot.item.setVisible(number < count)
+            plot.left.setWidth(gutter)
+            if number:
+                plot.item.setFixedHeight(others_px)
+        self.resize(size)
+        self.show()  # a hidden view does not resize its scene
+        self.box.setGeometry(gutter, 0, size.width() - gutter, size.height() - AXIS_PX)
+        for item in (self.ci, *(plot.item for plot in self.plots)):
+            QGraphicsWidget.layout(item).activate()
+        return [plot.area for plot in self.plots[:count]]
+
+    def draw(self, legends: Sequence[Legend], scale: TimeScale, look: Look, now_ns: int) -> None:
+        """Draw a plot for each legend, and the time axis. Relative times are counted back from `now_ns`."""
+        self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
+        self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), look, now_ns)
+        effects = [legend for legend in legends if legend.graph.definition.key == COMMIT_RATE] or legends[-1:]
+        for plot, legend in zip(self.plots, legends, strict=False):
+            plot.draw(legend, is_effect=legend in effects)
+
+    def mousePressEvent(self, event: QMouseEvent) -> None:
+        """Pass on only the left button. A context menu takes the release, which pyqtgraph would wait for."""
+        if event.button() is Qt.MouseButton.LeftButton:
+            super().mousePressEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

@@ -1,0 +1,82 @@
+"""The view box above lanes, plots and time axis: it gets the mouse in seconds, and draws pointer and selection."""
+
+import math
+from collections.abc import Sequence
+from typing import Any, Final
+
+import pyqtgraph as pg
+from PySide6.QtCore import QPointF, Qt, Signal
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.style.theme import Theme
+
+_DRAG_PX: Final = 4
+_WHEEL_STEP: Final = 120
+
+
+class TimeBox(pg.ViewBox):
+    """Its x is in seconds since the epoch. Its y counts the lanes from the top."""
+
+    clicked = Signal(object, int)
+    """What `place` returns."""
+    double_clicked = Signal()
+    selected = Signal(float, float)
+
+    def __init__(self) -> None:
+        super().__init__(enableMenu=False, defaultPadding=0, invertY=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        self.setZValue(1)
+        self._lines: list[Any] = [pg.InfiniteLine() for _name in ("replay", "pointer", "pin")]
+        self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
+        self._selection.setOpacity(0.2)
+        for item in (self._selection, *self._lines):
+            self.addItem(item, ignoreBounds=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+            item.hide()
+
+    def show_times(self, times_ns: Sequence[int | None], theme: Theme) -> None:
+        """Draw a line at the time of a replay, at the pointer and at the pinned time, unless it is None."""
+        colours = (theme.accent, theme.text_tertiary, theme.accent)
+        for line, at_ns, colour in zip(self._lines, times_ns, colours, strict=True):
+            line.setVisible(at_ns is not None)
+            line.setValue((at_ns or 0) / NS)
+            line.setPen(colour)
+        self._selection.setBrush(theme.accent)
+
+    def place(self, at: QPointF) -> tuple[int, int]:
+        """Return the time in nanoseconds and the number of the lane at a point of the scene. Both can be outside."""
+        point = self.mapSceneToView(at)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        return round(point.x() * NS), math.floor(point.y())
+
+    def mouseClickEvent(self, event: Any) -> None:
+        """Report a click or a double click."""
+        event.accept()
+        if event.double():
+            self.double_clicked.emit()
+        else:
+            self.clicked.emit(*self.place(event.scenePos()))
+
+    def mouseDragEvent(self, event: Any, axis: int | None = None) -> None:
+        """Select a time range. A drag on the time `axis` moves it."""
+        event.accept()
+        start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        places = event.buttonDownScenePos(), event.lastScenePos(), event.scenePos()
+        pressed_s, last_s, at_s = (self.place(at)[0] / NS for at in places)
+        self._selection.setRegion((pressed_s, min(max(start_s, at_s), end_s)))
+        self._selection.setVisible(axis is None and not event.isFinish())
+        if axis is not None:
+            self.selected.emit(start_s + last_s - at_s, end_s + last_s - at_s)
+        elif event.isFinish() and abs(places[2].x() - places[0].x()) < _DRAG_PX:
+            self.clicked.emit(*self.place(places[0]))
+        elif event.isFinish():
+            self.selected.emit(*self._selection.getRegion())
+
+    def wheelEvent(self, event: Any, axis: int | None = None) -> None:
+        """Zoom around the pointer; move with a horizontal wheel."""
+        start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        steps = event.delta() / _WHEEL_STEP
+        if event.orientation() is Qt.Orientation.Horizontal:
+            shift_s = -steps * (end_s - start_s) / 10
+            self.selected.emit(start_s + shift_s, end_s + shift_s)
+        elif steps:
+            at_s, factor = self.place(event.scenePos())[0] / NS, 0.8**steps
+            self.selected.emit(at_s - (at_s - start_s) * factor, at_s + (end_s - at_s) * factor)
+        event.accept()

@@ -1,0 +1,95 @@
+"""What the mouse does in the gutter, on the plots and on the time axis, and the room that they have."""
+
+import pytest
+from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
+from PySide6.QtGui import QMouseEvent, QWheelEvent
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.graphs.legend import NAME_GAP_PX
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.widgets.painting import measure_text
+from tests.qt import user
+from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
+from tests.qt.scene import NS, START_S, Story, show
+
+pytestmark = pytest.mark.slow(keep_every=2)
+
+
+@pytest.fixture(autouse=True)
+def _shown(panel: GraphsPanel, live: Story) -> None:
+    run(live, 40)
+    show(panel.view, live.monitor)
+    drawn(panel)
+
+
+def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) -> None:
+    panel.resize(1_500, panel.height())
+    panel.set_heights(2, 100)
+    first, second = (one.area.center().toPoint() for one in drawn(panel).drawn)
+    assert tip(panel, place(panel, START_S + 20, first.y())).startswith("node2: 4")
+    assert tip(panel, QPoint(20, second.y())).startswith("Commits")
+    assert panel.pointed_ns is None
+    assert [tip(panel, QPoint(20, y)) for y in (2, 26, 70)] == ["node1", "node2", "node3"]
+    user.point(panel, QPoint(panel.width() - 5, second.y() + 30))
+    assert not panel.toolTip()
+
+
+def test_click_takes_the_focus_and_pins_although_the_mouse_slips(panel: GraphsPanel) -> None:
+    panel.rpc_menu.setFocus()
+    at, window = place(panel, START_S + 20), panel.windowHandle()
+    QTest.mousePress(window, user.LEFT, pos=at)
+    user.point(panel, at + QPoint(2, 9))
+    QTest.mouseRelease(window, user.LEFT, pos=at + QPoint(2, 9))
+    assert panel.range.selected is None
+    assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(20, abs=0.2)
+    assert panel.focusWidget() is panel
+
+
+def test_axis_and_gutter_pin_nothing_and_a_double_click_on_the_axis_resets(panel: GraphsPanel) -> None:
+    panel.range.select(START_S, START_S + 30)
+    on_axis = drawn(panel).axis_area.center().toPoint()
+    for at in (on_axis, QPoint(panel.gutter - 20, 80)):
+        user.click(panel, at)
+    assert panel.pinned_ns is None
+    user.double_click(panel, on_axis)
+    assert panel.range.selected is None
+
+
+def test_drag_begins_at_its_own_press_after_a_menu_took_the_release(panel: GraphsPanel) -> None:
+    at = QPointF(place(panel, START_S + 35))
+    press = QMouseEvent(QEvent.Type.MouseButtonPress, at, at, user.RIGHT, user.RIGHT, user.NO_MODIFIER)
+    QApplication.sendEvent(stack(panel).viewport(), press)
+    drag(panel, START_S + 10, START_S + 20)
+    assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([10, 20], abs=0.2)
+
+
+def test_wheel_steps_between_two_frames_add_up(panel: GraphsPanel) -> None:
+    at, before = QPointF(place(panel, START_S + 20)), panel.scale
+    nothing = Qt.MouseButton.NoButton, user.NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
+    viewport = stack(panel).viewport()
+    for _step in range(2):
+        wheel = QWheelEvent(at, panel.mapToGlobal(at), QPoint(), QPoint(120, 0), *nothing, False)
+        QApplication.sendEvent(viewport, wheel)
+    assert (before.since_ns - drawn(panel).scale.since_ns) / before.span_ns == pytest.approx(0.2, abs=0.001)
+
+
+def test_time_at_the_pointer_replaces_the_pinned_time_that_it_would_cut(panel: GraphsPanel) -> None:
+    panel.pin((START_S + 20) * NS)
+    drawn(panel).point((START_S + 22) * NS)
+    assert [text for _place, text, *_ in panel._flags()] == ["now", "22:13:42"]
+
+
+def test_long_labels_of_the_axis_keep_clear_of_the_menus(panel: GraphsPanel, live: Story) -> None:
+    run(live, 2, p99_ms=2_000)
+    panel.redraw()
+    assert graph(panel).axis.is_log
+    shown = drawn(panel).drawn[0]
+    widest = max(measure_text(text, shown.look.measures.axis) for _share, text in shown.ticks())
+    assert shown.area.left() - NAME_GAP_PX - widest >= panel.rpc_menu.geometry().right() + 4
+
+
+def test_plot_has_room_beside_the_side_panel(panel: GraphsPanel) -> None:
+    panel.resize(792, panel.height())  # in a window of 1 280 pixels
+    assert drawn(panel).drawn[0].area.width() >= 360
+    assert [row[0] for row in legend(panel)[1:]] == ["node1", "node2", "node3"]
