@@ -286,8 +286,8 @@ class GraphCanvas(QWidget):
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = {*self.view.state.members, *(line.line.name for line in self.selection.graphs[LATENCY].all_lines)}
         widest = max((measure_text(names.of(name), px) for name in lines), default=0)
-        needed = table_px(widest, px, self._look) + NAME_GAP_PX
-        return min(needed, measures.names + measures.gutter // 2)
+        needed = table_px(widest, self.graphs, px, self._look) + NAME_GAP_PX
+        return min(max(measures.names, needed), measures.names + measures.gutter // 2)
 
     @property
     def _has_node_lanes(self) -> bool:

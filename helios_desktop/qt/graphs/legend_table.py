@@ -1,5 +1,6 @@
 """The table at the right of a graph: the value of each line, its usual value, and its peak."""
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -7,7 +8,7 @@ from PySide6.QtCore import QRect, QSize, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixmap
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
-from helios_desktop.core.graphs.graph import LegendRow
+from helios_desktop.core.graphs.graph import GraphRow, LegendRow
 from helios_desktop.qt.graphs.legend import Legend, Look
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
@@ -15,9 +16,10 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
-_COLUMNS: Final = ("at the end", "000 ms", "000 ms")
+_COLUMNS: Final = ("at the end", "000000", "000000")
 """The columns of values have room for these texts at least."""
 _PADDING_PX: Final = 9
+_SCROLL_BAR_PX: Final = 6
 _BOLD: Final = QFont.Weight.DemiBold
 
 
@@ -26,9 +28,11 @@ def _values_px(font_px: int) -> list[int]:
     return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
 
 
-def table_px(name_px: float, font_px: int, look: Look) -> int:
-    """Return the width of a table whose longest name is this wide, with some room for longer values."""
-    return round(name_px) + (_STROKE_PX + 4) * _has_strokes(look) + sum(_values_px(font_px)) + 3 * _PADDING_PX
+def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, look: Look) -> int:
+    """Return the width for names this wide and typical values of these graphs. It does not change with each value."""
+    value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
+    texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(look)
+    return texts_px + _values_px(font_px)[0] + 3 * _PADDING_PX + _SCROLL_BAR_PX
 
 
 def _has_strokes(look: Look) -> bool:
