@@ -65,12 +65,13 @@ METRIC: Final = "metric:"
 
 
 class GraphLine(NamedTuple):
-    """One line of a graph. That of a member has its name and its colour."""
+    """One line of a graph. That of a member has its name and its colour. `sender`: whose RPCs to all peers it has."""
 
     name: str
     key: SeriesKey
     is_member: bool = True
     is_faint: bool = False
+    sender: str = ""
 
     @property
     def member(self) -> str:
@@ -384,9 +385,10 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
-def _range_lines(rpc: str, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+def _range_lines(rpc: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
     wanted = [SeriesKey("rpc_range", rpc, "interval mean"), *(SeriesKey("rpc_range", rpc, s) for s in RANGE_STATS)]
-    return [GraphLine(key.stat, key, is_member=False) for key in wanted if key in keys]
+    sender = node_name_of(next(iter(state.observers)), state) if len(state.observers) == 1 else "the leader"
+    return [GraphLine(key.stat, key, is_member=False, sender=sender) for key in wanted if key in keys]
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:

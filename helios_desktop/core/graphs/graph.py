@@ -16,6 +16,7 @@ from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefi
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
+    Point,
     Polyline,
     Samples,
     Span,
@@ -25,9 +26,10 @@ from helios_desktop.core.graphs.samples import (
     median,
     part_of,
     polyline,
+    sample_on_line,
     stepped,
+    time_ns,
     times_without_data,
-    value_on_line,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
@@ -39,6 +41,8 @@ from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
 """Beside a line, the pointer shows the value of a sample at most this far away: one and a half status periods."""
+_POINTER_PX: Final = 3
+"""The width within which the pointer finds a spike."""
 
 
 class IncidentFocus(NamedTuple):
@@ -133,7 +137,6 @@ class GraphRow:
 
     off:     the visible times in which its topic was turned off
     lines:   `all_lines`, or only the one whose name is `isolated`
-    current: the value of each line at the pointer, or at the end of the range, if it has one there
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
@@ -146,7 +149,7 @@ class GraphRow:
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
-        self.current: dict[str, float] = {}
+        self._points: dict[str, Point] = {}
         self._summaries: list[LegendRow] | None = None
 
     def update(self, data: VisibleData) -> None:
@@ -163,7 +166,7 @@ class GraphRow:
         self.read(data.pointed_ns)
 
     @property
-    def _read_lines(self) -> list[ShownLine]:
+    def read_lines(self) -> list[ShownLine]:
         """The lines whose values can be in the gutter."""
         return [shown for shown in self.lines if not shown.line.key.is_bound] or self.lines
 
@@ -175,19 +178,46 @@ class GraphRow:
     def read(self, pointed_ns: int | None) -> None:
         """Read the values at this time, or else the latest or the extreme ones."""
         if pointed_ns is None:
-            self.current = {line.line.name: line.last[1] for line in self.lines if not line.has_ended}
+            self._points = {line.line.name: line.last for line in self.lines if not line.has_ended}
             self.reading = self.extreme() or self._latest()
             return
-        data, valid_s, sign = self.data, self.definition.valid_s, -1 if self.definition.is_low_bad else 1
-        at_s = min(pointed_ns, max((data.now_ns, *(period.until_ns for period in data.periods)))) / NS
-        column_s = data.scale.span_ns / NS / data.scale.width_px
-        reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
-        found = ((line.line.name, value_on_line(line.samples, at_s, reach_s, column_s, sign)) for line in self.lines)
-        self.current = {name: value for name, value in found if value is not None}
+        at_s = self._known_s(pointed_ns)
+        self._points = self._samples_at(self.lines, at_s, 0)
         if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
-            self.current, self.reading = {}, GraphReading("Off", is_old=True)
+            self._points, self.reading = {}, GraphReading("Off", is_old=True)
         else:
             self.reading = self._highest(at_s) or GraphReading(detail="no data" if self.lines else "")
+
+    @property
+    def current(self) -> dict[str, float]:
+        """The value of each line at the pointer, or at the end of the range, if it has one there."""
+        return {name: value for name, (_at_s, value) in self._points.items()}
+
+    def sample_time(self, at_ns: int) -> int:
+        """Return the time of the most extreme sample that is drawn at this time; that time itself if there is none."""
+        scale, sign = self.data.scale, -1 if self.definition.is_low_bad else 1
+        found = self._samples_at(
+            self.read_lines, self._known_s(at_ns), _POINTER_PX * scale.span_ns / NS / scale.width_px
+        )
+        visible = (point for point in found.values() if scale.since_ns <= point[0] * NS <= scale.until_ns)
+        point = max(visible, key=lambda point: sign * point[1], default=None)
+        return at_ns if point is None else time_ns(point)
+
+    def _known_s(self, at_ns: int) -> float:
+        return min(at_ns, max((self.data.now_ns, *(period.until_ns for period in self.data.periods)))) / NS
+
+    def _samples_at(self, lines: Sequence[ShownLine], at_s: float, column_s: float) -> dict[str, Point]:
+        valid_s, sign = self.definition.valid_s, -1 if self.definition.is_low_bad else 1
+        reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
+        found = ((line.line.name, sample_on_line(line.samples, at_s, reach_s, column_s, sign)) for line in lines)
+        return {name: point for name, point in found if point is not None}
+
+    def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
+        """Return the sample that has the `current` value of a line, or its peak."""
+        if not is_peak:
+            return self._points.get(line.name)
+        times_s, values, _breaks_s = next(shown.visible for shown in self.all_lines if shown.line == line)
+        return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
 
     @property
     def text(self) -> str:
@@ -281,7 +311,7 @@ class GraphRow:
                 return reading._replace(detail=f"index {count_text(max(indices))}")
             return reading
         old = max(
-            (line for line in self._read_lines if line.last[0] <= data.end_s), key=lambda line: line.last, default=None
+            (line for line in self.read_lines if line.last[0] <= data.end_s), key=lambda line: line.last, default=None
         )
         if old is None:
             return GraphReading(detail="no data" if self.lines else "")
@@ -290,7 +320,7 @@ class GraphRow:
 
     def _highest(self, at_s: float) -> GraphReading | None:
         """Return the reading of the highest of the `current` values."""
-        names = [shown.line.name for shown in self._read_lines if shown.line.name in self.current]
+        names = [shown.line.name for shown in self.read_lines if shown.line.name in self.current]
         if not names:
             return None
         name = max(names, key=self.current.__getitem__)
@@ -312,7 +342,7 @@ class GraphRow:
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
         found: list[tuple[float, float, str, float]] = []
         unseen_s = 0.0
-        for line in self._read_lines:
+        for line in self.read_lines:
             times_s, values, _breaks_s = line.visible
             is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():

@@ -70,7 +70,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     text = _raw_text if is_raw else definition.value_text
     if not latest:
         at_s, value = max(old)
-        age = rough_age_text(round((now_s - at_s) * NS))
+        age = rough_age_text(data.now_ns - round(at_s * NS))
         return GraphOverview(text(value), f"{age} ago", course, is_off, is_old=True)
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])

@@ -10,6 +10,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.series import (
+    TOPICS,
     SamplesError,
     SeriesKey,
     SeriesStore,
@@ -29,12 +30,17 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import ReplayPosition, all_roles, position_at, state_at
 
 MAX_BYTES: Final = 256 * 1024 * 1024
 """For one query: about two weeks of three etcd members. Of older checkpoints, only the extremes are kept."""
+SAME_TIME_NS: Final = 1_000
+"""The time of a sample is a float, and up to this far from that of its message."""
 _CHECKPOINTS_AT_ONCE: Final = 20
 _MAX_INCIDENTS: Final = 2_000
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
@@ -155,6 +161,27 @@ def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[Se
             times_s, values, breaks_s = arrays_of(tails.pop(key)[::-1])
             series[key] = Samples(times_s, values, np.array(breaks_s))
     return series, room < 0
+
+
+def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> Observation | None:
+    """Return the message that had the sample of this time; None if the file lacks it. Raises as the reader does."""
+    seq = reader.seq_at(at_ns + SAME_TIME_NS)
+    last = reader.observation(seq)
+    if last is None or last.received_ns < at_ns - SAME_TIME_NS:
+        return None
+    return message_of(position_at(reader, seq, 1).projection.state, key, at_ns)
+
+
+def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation | None:
+    """Return the message that had a sample, if `state` is that of its time. A value is valid until the next message."""
+    found: list[tuple[bool, bool, Observation]] = []
+    for observer in state.observers.values():
+        report, topic = observer.report, TOPICS.get(key.kind)
+        part = {Topic.LATENCY: report.latency, Topic.STATUS: report.status, Topic.CUSTOM_METRICS: report.metrics}
+        message = report.measured if topic is None else (known := part[topic]) and known.observation
+        if message and key.observer in ("", observer.name) and message.received_ns <= at_ns + SAME_TIME_NS:
+            found.append((message.received_ns >= at_ns - SAME_TIME_NS, report.has_role(Role.LEADER), message))
+    return max(found, key=lambda one: one[:2])[2] if found else None
 
 
 def _incidents_of(events: Iterable[tuple[int, Event | None]]) -> tuple[IncidentMark, ...]:

@@ -16,6 +16,8 @@ _ENOUGH: Final = 20_000
 Array = npt.NDArray[np.float64]
 Indices = npt.NDArray[np.intp]
 Span = tuple[float, float]
+Point = tuple[float, float]
+"""The time and the value of a sample."""
 
 
 class Samples(NamedTuple):
@@ -163,18 +165,24 @@ def value_at(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, floa
     return float(times[nearest]), float(samples.values[nearest])
 
 
-def value_on_line(samples: Sampled, at_s: float, reach_s: float, column_s: float, sign: int) -> float | None:
-    """Return the value that the line shows at a time; None if there is no line, and no sample within `reach_s`.
+def time_ns(sample: Point) -> int:
+    """Return the time of a sample, without the error of the float, which could move it into the second before."""
+    return round(sample[0] * 1e6) * 1_000
+
+
+def sample_on_line(samples: Sampled, at_s: float, reach_s: float, column_s: float, sign: int) -> Point | None:
+    """Return the sample that the line shows at a time; None if there is no line, and no sample within `reach_s`.
 
     If several samples share the pixel, which is `column_s` wide, it is the highest one, or with `sign` -1 the lowest.
     """
     times, breaks_s = samples.times_s, samples.breaks_s
     first, after, last = np.searchsorted(times, (at_s - column_s / 2, at_s, at_s + column_s / 2)).tolist()
     if last > first:
-        return sign * float((sign * samples.values[first:last]).max())
+        values = sign * samples.values[first:last]
+        at = first + int(np.where(values == values.max(), abs(times[first:last] - at_s), np.inf).argmin())
+        return float(times[at]), float(samples.values[at])
     is_joined = 0 < after < len(times) and not ((breaks_s > times[after - 1]) & (breaks_s <= times[after])).any()
-    found = value_at(samples, at_s, np.inf if is_joined else max(reach_s, column_s))
-    return None if found is None else found[1]
+    return value_at(samples, at_s, np.inf if is_joined else max(reach_s, column_s))
 
 
 def joined(parts: Sequence[Sampled]) -> Sampled:

@@ -194,6 +194,8 @@ class GraphActions:
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         if any(period.is_reduced for period in graph.data.periods):
             unit += " [older rows can be only extremes: select a shorter range for all samples]"
+        if graph.lines and (sender := graph.lines[0].line.sender):
+            unit = f" from {sender} to all its peers{unit}"
         columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
         use(partial(graph_table, columns, times, separator))
 

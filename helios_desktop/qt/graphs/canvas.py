@@ -32,7 +32,7 @@ from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.event import one_line
-from helios_desktop.core.model.formatting import clock_style, count_days, point_text
+from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
@@ -56,7 +56,7 @@ from helios_desktop.qt.graphs.legend import (
 )
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
-from helios_desktop.qt.graphs.selection import GraphSelection
+from helios_desktop.qt.graphs.selection import GraphSelection, RpcDelegate
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for, scaled
 from helios_desktop.qt.style.theme import Theme
@@ -100,6 +100,8 @@ class GraphCanvas(QWidget):
     """
 
     heights_changed = Signal()
+    sample_opened = Signal(object, object, object)
+    """See `LegendTable`."""
     updated = Signal()
     """`data` is new, or other graphs are shown."""
 
@@ -131,6 +133,7 @@ class GraphCanvas(QWidget):
         self._follower: str | None = None
         self.stack: GraphStack | None = None
         self.rpc_menu, self.statistic_menu = self._menu("Kind of RPC"), self._menu("Statistic")
+        self.rpc_menu.setItemDelegate(RpcDelegate(self, lambda rpc: self.selection.peak_text(rpc, self.data)))
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
@@ -502,8 +505,11 @@ class GraphCanvas(QWidget):
         while len(self.tables) < len(self.drawn):
             self.tables.append(LegendTable(self))
             self.tables[-1].isolated.connect(self.redraw)
-        # The day is on the axis, where there is room for it.
-        when = "at the end" if at_ns is None else f"at {point_text(at_ns, clock_style(view.times), with_day=False)}"
+            self.tables[-1].sample_opened.connect(self.sample_opened)
+        zone = clock_style(view.times)
+        when = "at the end" if at_ns is None else f"at {point_text(at_ns, zone)}"
+        if self._read_ns is not None and count_days(zone, self._read_ns, view.present_ns) > 1:
+            when = f"{day_text(self._read_ns, zone)}\n{when}"
         at_ns = at_ns or min(self.data.now_ns, self.scale.until_ns)
         leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
         if at_ns == self._drawn_ns:

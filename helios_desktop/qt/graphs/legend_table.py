@@ -18,6 +18,8 @@ from helios_desktop.qt.widgets.painting import fit_name, measure_text
 _STROKE_PX: Final = 14
 _COLUMNS: Final = ("at the end", "000000", "000000")
 """The columns of values have room for these texts at least."""
+_VALUE: Final = 1
+_PEAK: Final = 3
 _PADDING_PX: Final = 9
 _SCROLL_BAR_PX: Final = 6
 _BOLD: Final = QFont.Weight.DemiBold
@@ -40,9 +42,11 @@ def _has_strokes(look: Look) -> bool:
 
 
 class LegendTable(QTableWidget):
-    """A click on a row, or Enter, isolates its line. Rows without room are counted, and can be scrolled to."""
+    """A click or Enter on a name isolates its line, and on a value opens it. Rows without room are counted."""
 
     isolated = Signal()
+    sample_opened = Signal(object, object, object)
+    """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__(0, 1 + len(_COLUMNS), parent)
@@ -63,31 +67,35 @@ class LegendTable(QTableWidget):
         self.horizontalHeader().setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
         self.horizontalHeader().setSectionResizeMode(0, QHeaderView.ResizeMode.Stretch)
         self.horizontalHeader().setSectionsClickable(False)
-        self.cellClicked.connect(self._isolate)
+        self.cellClicked.connect(self._activate)
 
     def show_rows(self, legend: Legend, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
         """Show the `current` values of a graph under the title `when`, in this place of the parent."""
         self._graph, px = legend.graph, legend.look.measures.axis + 1
         self._rows = rows = legend.graph.legend_rows(leader)
         row_px = ui_font(px).pixelSize() + 5
-        fitting = place.height() // row_px - 1
+        titles = when.splitlines()
+        fitting = place.height() // row_px - len(titles)
         self.setAccessibleName(f"Values of {legend.graph.definition.title}")
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
-        self.setHorizontalHeaderLabels([count, when, "usually", "peak"])
+        sender = rows[0].line.sender and f"from {legend.look.names.of(rows[0].line.sender)}"
+        self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
         if header.styleSheet() != (sheet := header_sheet(px - 1)):
             header.setStyleSheet(sheet)
-        header.setFixedHeight(row_px)
-        header.setVisible(has_titles or bool(count))
+        header.setFixedHeight(row_px * len(titles))
+        header.setVisible(has_titles or bool(count or sender))
         self.verticalHeader().setDefaultSectionSize(row_px)
         self.setRowCount(len(rows))
         top = place.top() + (8 if header.isHidden() else 0)
-        self.setGeometry(place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + (not header.isHidden())))
+        self.setGeometry(
+            place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + len(titles) * (not header.isHidden()))
+        )
         self.show()
         texts = [_texts(legend, row) for row in rows]
         for column, width in enumerate(_values_px(px)):
             widest = max(measure_text(line[column], px, _BOLD) for line in texts)
-            title_px = 0 if column else measure_text(when, px - 1)
+            title_px = 0 if column else measure_text(titles[-1], px - 1)
             self.setColumnWidth(column + 1, max(width, round(max(widest, title_px)) + _PADDING_PX))
         highest = max(range(len(rows)), key=lambda at: rows[at].peak or 0, default=-1)
         for number, row in enumerate(rows):
@@ -116,10 +124,14 @@ class LegendTable(QTableWidget):
                 theme.text_tertiary if value is None else theme.warning if value > graph.definition.high else theme.text
             )
             item.setText(text)
-            item.setFlags(Qt.ItemFlag.ItemIsEnabled if self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
+            is_link = column in (_VALUE, _PEAK) and value is not None
+            item.setFlags(Qt.ItemFlag.ItemIsEnabled if is_link or self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
             item.setForeground(theme.text_tertiary if is_hidden else ink if column else QColor(colour.name()))
-            item.setFont(ui_font(px, _BOLD if is_highest and column == len(values) else QFont.Weight.Normal))
-            item.setToolTip(plain_tip(text if column else row.line.name))
+            font = QFont(ui_font(px, _BOLD if is_highest and column == _PEAK else QFont.Weight.Normal))
+            font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
+            item.setFont(font)
+            tip = text if column else row.line.name + (row.line.sender and f", from {row.line.sender} to all its peers")
+            item.setToolTip(plain_tip(f"{tip}\nClick to open the message" if is_link else tip))
             if not column:
                 item.setData(Qt.ItemDataRole.AccessibleTextRole, row.line.name)
                 item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
@@ -127,15 +139,19 @@ class LegendTable(QTableWidget):
     def _can_isolate(self, row: LegendRow) -> bool:
         return row.peak is not None and len(self._graph.all_lines) > 1
 
-    def _isolate(self, number: int) -> None:
-        if self._can_isolate(row := self._rows[number]):
+    def _activate(self, number: int, column: int) -> None:
+        row = self._rows[number]
+        is_link = column in (_VALUE, _PEAK) and row.peak is not None
+        if is_link and (sample := self._graph.sample_of(row.line, is_peak=column == _PEAK)):
+            self.sample_opened.emit(self._graph.definition, row.line, sample)
+        elif self._can_isolate(row):
             self._graph.isolated = None if row.line.name == self._graph.isolated else row.line.name
             self.isolated.emit()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Isolate the line of the current row."""
+        """Act on the current cell."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space) and self.currentRow() >= 0:
-            self._isolate(self.currentRow())
+            self._activate(self.currentRow(), self.currentColumn())
         else:
             super().keyPressEvent(event)
 

@@ -101,7 +101,7 @@ class GraphsPanel(GraphCanvas):
             self.stack = GraphStack(self)
             box = self.stack.box
             box.scene().sigMouseMoved.connect(partial(self._hover, box))
-            box.clicked.connect(self._click)
+            box.clicked.connect(partial(self._click, box))
             box.double_clicked.connect(self._reset)
             box.selected.connect(self.range.select)
             self.stack.viewport().installEventFilter(self)
@@ -130,16 +130,21 @@ class GraphsPanel(GraphCanvas):
 
     def _hover(self, box: Any, at: QPointF) -> None:
         at_ns, lane = box.place(at)
-        self._point_at(self.visible_time(at_ns))
+        self._point_at(self.visible_time(self._sample_time(at_ns, at)))
         self.setToolTip(plain_tip(self._tip(at_ns, lane, self.graph_at(at))))
         if QToolTip.isVisible():  # the values follow the pointer
             QToolTip.showText(QCursor.pos(), self.toolTip(), self)
 
-    def _click(self, at_ns: int, lane: int) -> None:
-        """Pin a time, and select the event there. `lane` is a number in `lane_rows` only on a lane."""
-        self._pin_at(at_ns)
+    def _click(self, box: Any, at: QPointF) -> None:
+        """Pin a time, and select the event there."""
+        at_ns, lane = box.place(at)
+        self._pin_at(self._sample_time(at_ns, at))
         if (number := self._event_at(at_ns, lane)) is not None:
             self.event_activated.emit(number)
+
+    def _sample_time(self, at_ns: int, at: QPointF) -> int:
+        graph = self.graph_at(at)
+        return graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Arrows move the range, with Shift the pointer, which Enter pins; plus and minus zoom, 0 and Escape reset."""
@@ -157,6 +162,8 @@ class GraphsPanel(GraphCanvas):
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
             at_ns = (self.pointed_ns or self.scale.until_ns) + step_ns
+            sample_ns = next((graph.sample_time(at_ns) for graph in self.graphs), at_ns)
+            at_ns = sample_ns if abs(sample_ns - at_ns) < abs(step_ns) // 2 else at_ns
             self._point_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
         elif (moved := range_after_key(key, view)) is not None:
             self.range.select(*moved)

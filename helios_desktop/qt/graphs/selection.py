@@ -1,13 +1,12 @@
 """Which graphs a source has, and which of them the user selected."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
 import msgspec
 from msgspec import Struct
-from PySide6.QtCore import (
-    QSettings,
-)
+from PySide6.QtCore import QObject, QSettings
+from PySide6.QtWidgets import QStyledItemDelegate
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
@@ -23,7 +22,7 @@ from helios_desktop.core.graphs.definitions import (
     measured_graphs,
     metric_graphs,
 )
-from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
@@ -98,6 +97,18 @@ class GraphSelection:
         """Show this kind of RPC and statistic from the next `update_source` on."""
         self._store(rpc=rpc, statistic=statistic)
 
+    def peak_text(self, rpc: str, data: VisibleData) -> str:
+        """Return the peak that the latency graph would show for this kind of RPC; "" if there is none."""
+        keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        graph = GraphRow(latency_graph(keys, rpc, self._statistic_of(rpc)))
+        graph.update(data)
+        peaks = [line.visible.values.max() for line in graph.read_lines if len(line.visible.values)]
+        return f"peak {graph.definition.value_text(float(max(peaks)))}" if peaks else ""
+
+    def _statistic_of(self, rpc: str) -> str:
+        statistics = self.latencies.get(rpc) or ["p99"]
+        return self._choice.statistic if self._choice.statistic in statistics else statistics[0]
+
     def _store(self, **changes: object) -> None:
         self._choice = msgspec.structs.replace(self._choice, **changes)
         self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
@@ -107,8 +118,7 @@ class GraphSelection:
         found = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
         self.latencies, choice = latency_choices(keys, state), self._choice
         self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")
-        statistics = self.latencies.get(self.rpc) or ["p99"]
-        self.statistic = choice.statistic if choice.statistic in statistics else statistics[0]
+        self.statistic = self._statistic_of(self.rpc)
         found[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
         # A source that measures the disks of the members does not measure the RPCs between them.
         self.latency = WAL_FSYNC if WAL_FSYNC in found and not self.latencies else LATENCY
@@ -116,6 +126,18 @@ class GraphSelection:
             del self.graphs[key]
         for key, definition in found.items():
             self.graphs.setdefault(key, GraphRow(definition)).definition = definition
+
+
+class RpcDelegate(QStyledItemDelegate):
+    """Writes the peak after each kind of RPC in the open menu, so that a spike of any kind can be found."""
+
+    def __init__(self, parent: QObject, peak_text: Callable[[str], str]) -> None:
+        super().__init__(parent)
+        self._peak_text = peak_text
+
+    def displayText(self, value: object, _locale: object) -> str:
+        """Return the text of an entry."""
+        return f"{value}   {self._peak_text(str(value))}"
 
 
 def _is_latency(key: str) -> bool:

@@ -17,8 +17,8 @@ _WHEEL_STEP: Final = 120
 class TimeBox(pg.ViewBox):
     """Its x is in seconds since the epoch. Its y counts the lanes from the top."""
 
-    clicked = Signal(object, int)
-    """What `place` returns."""
+    clicked = Signal(QPointF)
+    """At this point of the scene."""
     double_clicked = Signal()
     selected = Signal(float, float)
 
@@ -52,7 +52,7 @@ class TimeBox(pg.ViewBox):
         if event.double():
             self.double_clicked.emit()
         else:
-            self.clicked.emit(*self.place(event.scenePos()))
+            self.clicked.emit(event.scenePos())
 
     def mouseDragEvent(self, event: Any, axis: int | None = None) -> None:
         """Select a time range. A drag on the time `axis` moves it."""
@@ -65,7 +65,7 @@ class TimeBox(pg.ViewBox):
         if axis is not None:
             self.selected.emit(start_s + last_s - at_s, end_s + last_s - at_s)
         elif event.isFinish() and abs(places[2].x() - places[0].x()) < _DRAG_PX:
-            self.clicked.emit(*self.place(places[0]))
+            self.clicked.emit(places[0])
         elif event.isFinish():
             self.selected.emit(*self._selection.getRegion())
 

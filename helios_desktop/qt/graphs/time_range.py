@@ -33,6 +33,8 @@ LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
 _STEPS_S: Final = (*range(60, 600, 60), 600, 900, 3_600, 21_600, 86_400)
 """A new cluster is shown in the first range that has room for all its data."""
+_MARGIN_PX: Final = 4
+"""Before the first data, which the edge of the graph would hide."""
 _MIN_LENGTH_S: Final = 1.0
 _SETTING: Final = "range"
 _WIDTH_PX: Final = 440
@@ -97,7 +99,7 @@ class VisibleRange(QObject):
     def visible(self, now_ns: int, first_s: float, columns: int) -> Span:
         """Return the range to show in a graph that is `columns` pixels wide, if the first data is from `first_s`.
 
-        The range moves by whole pixels. A replay also shows what came next.
+        A range of a fixed length moves by whole pixels. A replay also shows what came next.
         """
         if self.selected is not None:
             return self.selected
@@ -106,7 +108,8 @@ class VisibleRange(QObject):
             known_s = max(1.0, end_s - min(first_s, end_s))
             if self._room_s is not None:
                 self._room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
-            length_s = self.shown_length_s or math.ceil(known_s)
+            if (length_s := self.shown_length_s) == EVERYTHING:  # a pixel can be minutes, and none may be cut off
+                return math.floor(end_s - known_s * (1 + _MARGIN_PX / columns)), math.ceil(end_s)
         elif length_s == EVERYTHING:
             return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
         else:

@@ -4,20 +4,23 @@ import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import msgspec
 from PySide6.QtCore import Signal
 
 from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
+from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.graphs.definitions import node_name_of
+from helios_desktop.core.graphs.query import SAME_TIME_NS, read_message
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.change_text import change_sentence
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import explanation
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
@@ -31,6 +34,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
@@ -48,6 +52,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 
+T = TypeVar("T")
 MAX_EVIDENCE: Final = 12
 """An event seldom follows from more than three messages."""
 _ATTEMPTS: Final = 20
@@ -87,6 +92,7 @@ class EventDetails(DetailsPage):
         self._tasks = tasks
         self._find_older, self._incidents = find_older, incidents
         self._row: Row | None = None
+        self._sample: tuple[Row, Observation | None] | None = None
         self._number: int | None = None
         self._event: Event | None = None
         self._recorded_related: Sequence[RelatedEvent] = ()
@@ -119,10 +125,48 @@ class EventDetails(DetailsPage):
             self._loading = self._tasks.start(self._load(source.history, number))
         self.redraw()
 
+    def show_sample(self, row: Row, key: SeriesKey, found: Callable[[Observation], None]) -> None:
+        """Show the sample of a series in the words of a row, and the message that had it, which `found` is given."""
+        self.show_event(None, row)
+        self._sample = row, None
+        if (source := self._view.source) is not None:
+            self._loading = self._tasks.start(self._load_message(source, row, key, found))
+        self.redraw()
+
+    async def _load_message(
+        self, source: ClusterSource, row: Row, key: SeriesKey, found: Callable[[Observation], None]
+    ) -> None:
+        message = None
+        if (path := source.history) is None:
+            near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
+            seen = {source.log[number].observation for number in source.log.select(near, source.log.first)}
+            message = seen.pop() if len(seen) == 1 else None
+        else:
+            for _attempt in range(_ATTEMPTS):
+                message = await in_thread(partial(_read, path, partial(read_message, key=key, at_ns=row.at_ns)))
+                if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
+                    break
+                await asyncio.sleep(_RETRY_S)
+        self._sample, self._loading = (row, message), None
+        self.redraw()
+        if message is not None:
+            found(message)
+
+    def _sample_text(self, message: Observation | None) -> str:
+        if message is None:
+            return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
+        view = self._view
+        at = time_text(message.received_ns, clock_style(view.times), digits=3)
+        origin = f"From {node_name_of(message.observer, view.state)} at {at}: {evidence_text(message)}"
+        text = as_quoted(message, view.state.names_by_id).text
+        return paragraph("", origin) + self.message(_OWN_MESSAGE, text, is_open=True)[1]
+
     async def _load(self, path: Path, number: int) -> None:
         """Read the related events. A live event can take a moment until it is written."""
         for _attempt in range(_ATTEMPTS):
-            if (related := await in_thread(partial(_read_related, path, number))) is not None:
+            if (
+                related := await in_thread(partial(_read, path, partial(read_related_events, number=number)))
+            ) is not None:
                 self._recorded_related = related
                 break
             await asyncio.sleep(_RETRY_S)
@@ -146,6 +190,8 @@ class EventDetails(DetailsPage):
         head = paragraph(as_sentence(rest, name)) if rest else ""
         head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
         during = section("During", self._during(row.at_ns))
+        if self._sample is not None and self._sample[0] is row:
+            return head + section("The message as it arrived", self._sample_text(self._sample[1])) + during
         if event is None:
             return head + during
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
@@ -254,10 +300,10 @@ class EventDetails(DetailsPage):
                 self._view.navigator.open_incident(incident)
 
 
-def _read_related(path: Path, number: int) -> Sequence[RelatedEvent] | None:
+def _read(path: Path, query: Callable[[JournalReader], T]) -> T | None:
     try:
         with JournalReader(path) as reader:
-            return read_related_events(reader, number)
+            return query(reader)
     except FAILURES:
         return None
 

@@ -37,6 +37,7 @@ class TimelinePanel(QWidget):
 
     page:       the rows that are loaded
     is_loading: another page is on its way
+    pinned_ns:  returns the time that is pinned on the graphs
     """
 
     row_opened = Signal(object)
@@ -46,6 +47,7 @@ class TimelinePanel(QWidget):
         """Create the panel. `chosen_ns` returns the range of the graphs if the user has chosen its length."""
         super().__init__()
         self._view, self._tasks, self._chosen_ns = view, tasks, chosen_ns
+        self.pinned_ns: Callable[[], int | None] = lambda: None
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
@@ -146,6 +148,8 @@ class TimelinePanel(QWidget):
         def show() -> None:
             if not self.rows.select(is_wanted):
                 self.rows.scroll_to(at_ns)
+            elif self.rows.verticalScrollBar().value():  # at the top, the list keeps following
+                self.rows.scrollTo(self.rows.currentIndex(), RowList.ScrollHint.PositionAtCenter)
 
         self._load(partial(Pager.around, at_ns=at_ns) if self._may_lack(at_ns) else Pager.held, show)
 
@@ -215,15 +219,21 @@ class TimelinePanel(QWidget):
         )
 
     def _show_query(self) -> None:
-        """Begin again with the newest rows. The opened one stays selected if it is among them."""
+        """Begin again with the rows of the pinned time, or the newest. The opened one stays selected among them."""
         self._has_page, self._periodic = False, None
         current = self.rows.current
 
+        def is_current(row: Row) -> bool:
+            return current is not None and row.key == current.key
+
         def show() -> None:
-            if current is None or not self.rows.select(lambda row: row.key == current.key):
+            if not self.rows.select(is_current):
                 self.rows.scrollToTop()
 
-        self._load(Pager.newest, show)
+        if (pinned_ns := self.pinned_ns()) is None:
+            self._load(Pager.newest, show)
+        else:
+            self.scroll_to(pinned_ns, is_current)
 
     def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
         query, zone, shown = self.query, clock_style(self._view.times), self.page if self._has_page else Page()

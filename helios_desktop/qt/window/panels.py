@@ -6,9 +6,12 @@ from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
 
+from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine
+from helios_desktop.core.graphs.samples import Point, time_ns
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
@@ -133,6 +136,18 @@ class Panels(QWidget):
             view.navigator.seek_event(row.event)
         elif view.is_replay:
             view.navigator.seek(row.at_ns)
+
+    def _open_sample(self, graph: GraphDefinition, line: GraphLine, sample: Point) -> None:
+        def select(message: Observation) -> None:
+            origin = message.received_ns, message.observer, RowKind.PERIODIC
+            self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
+
+        at_ns, text = time_ns(sample), f"{graph.title}, {line.name}: {graph.value_text(sample[1])}"
+        self.selected = None
+        self.charts.pin(at_ns)
+        row = Row(key=f"{text} {at_ns}", at_ns=at_ns, kind=RowKind.PERIODIC, type="sample", subject=text)
+        self.inspector.show_sample(row, line.key, select)
+        self.side.open("inspector")
 
     def add_actions(self, commands: Commands) -> None:
         """Add the buttons below the explanation of the health and below the details of an event."""
@@ -334,6 +349,8 @@ class Panels(QWidget):
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self.timeline.show_range)
         self.charts.pinned.connect(self.timeline.scroll_to)
+        self.charts.sample_opened.connect(self._open_sample)
+        self.timeline.pinned_ns = lambda: self.charts.visible_time(self.charts.pinned_ns)
         self.charts.reset.connect(self.timeline.follow_present)
         self.history.notes_read.connect(lambda: self.charts.show_notes(self.history.notes))
         self.charts.event_activated.connect(self.seek)

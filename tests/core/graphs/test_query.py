@@ -122,7 +122,7 @@ def test_line_pointer_table_and_report_have_the_samples(
     assert curve.samples == len(rates)
     pointed: list[float] = []
     for at_ns in np.linspace(0, scale.span_ns, 2 * width_px + 1).astype(int) + scale.since_ns:
-        graph.read(int(at_ns))
+        graph.read(graph.sample_time(int(at_ns)))
         is_on_line = (joins[:-1] & (x[:-1] <= at_ns / NS) & (at_ns / NS <= x[1:])).any()
         assert graph.current or not is_on_line
         pointed += graph.current.values()
@@ -133,7 +133,7 @@ def test_pointer_finds_nothing_between_two_runs(tmp_path: Path) -> None:
     record(tmp_path / "journal", [[1] * 9, [2] * 9])
     scale = TimeScale(START_NS, START_NS + 500 * NS, 100)
     graph = asyncio.run(shown(tmp_path / "journal", scale, scale.until_ns, is_replay=True))
-    graph.read(START_NS + 200 * NS)
+    graph.read(graph.sample_time(START_NS + 200 * NS))
     assert graph.lines
     assert not graph.current
 

@@ -74,6 +74,10 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
     assert text(window, "requests") == "requests, 540, 1 min ago, add graph"
+    window.panels.charts.range.select(live.now_s - 120, live.now_s)
+    live.now_s += 3_600
+    QApplication.sendPostedEvents()
+    assert text(window, "requests") == "requests, 540, 1 h ago, add graph"
 
 
 async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(window: MainWindow, live: Story) -> None:

@@ -63,7 +63,7 @@ def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: Graphs
 
 @pytest.mark.usefixtures("spike")
 def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: Story) -> None:
-    user.click(panel, place(panel, START_S + 35.5))
+    user.click(panel, place(panel, START_S + 35.3))
     user.point(panel.tables[0])
     run(live, 5)
     panel.refresh()

@@ -44,6 +44,7 @@ ROUND_TRIP_VALID_S: Final = 45.0
 MEAN_VALID_S: Final = 45.0
 """A histogram whose values are not pushed is polled every 30 s."""
 _MISSED_PERIODS: Final = 3
+_OVERDUE_NS: Final = STATUS_PERIOD_NS * 3 // 2
 _MAX_CHECKED_GAPS: Final = 64
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
@@ -63,7 +64,7 @@ SeriesKind = Literal[
 ALL_RPCS: Final = "all RPCs"
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
 """What the guide's `latency` message has for each kind of RPC. It does not say which period they cover."""
-_TOPICS: Final[Mapping[SeriesKind, Topic]] = {
+TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "rpc": Topic.LATENCY,
     "rpc_range": Topic.LATENCY,
     "peer": Topic.LATENCY,
@@ -483,7 +484,8 @@ class SeriesStore:
             return
         if any(not observer.freshness.is_stale for observer in state.observers.values()):
             self._add_term(state, now_ns)
-        if (reporter := _find_range_reporter(state)) is not None:
+        reporter = _find_range_reporter(state)
+        if reporter and (latency := reporter.report.latency) and now_ns - latency.at_ns > _OVERDUE_NS:
             self._add_ranges(state, reporter)  # a value that is only sent when it changes is valid until the next
         for observer in state.observers.values():
             if observer.connection.opened_ns is None or not observer.capabilities.has_connection:
@@ -527,7 +529,7 @@ class SeriesStore:
 
         source: who measured it, if that can change
         """
-        off_ns = _last_off_ns(state, _TOPICS.get(key.kind))
+        off_ns = _last_off_ns(state, TOPICS.get(key.kind))
         if off_ns == math.inf:
             return
         series = self._series.get(key)

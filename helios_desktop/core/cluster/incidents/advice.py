@@ -89,7 +89,8 @@ def _fault_steps(
         "at": time_text(fault.since_ns),
         "pl": "s" if len(nodes) > 1 else "",
     }
-    words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
+    others = f"its peers {words['peers']}" if len(state.members.keys() - {node}) > 1 else words["peers"]
+    words["ends"] = f"{words['host']} and {others}" if len(nodes) == 1 else "the members"
     period, server = _period(fault.since_ns, over_ns), _best_server(state, nodes)
     programs = dict(SOURCES[server.source].reader.programs(server.capabilities, period))
     has_procedures = bool(programs)

@@ -35,6 +35,11 @@ def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> 
     assert not any("{" in step.what + step.why for step in found)
 
 
+def test_both_ends_of_the_network_can_be_told_apart() -> None:
+    found = [step.what for step in steps_for("packet_loss", ["node1"], three_live().state)]
+    assert "Measure the packet loss between node1 and its peers node2 and node3." in found
+
+
 _READS = re.compile(
     r"\{etcdctl} (member list|endpoint (status|hashkv)|--command-timeout=5m get)\b"
     r"|\{(whole_)?log}$|systemctl show |nft list |ip (-s link|route)$|openssl (s_client|verify|x509 -noout) |dmesg -T$"

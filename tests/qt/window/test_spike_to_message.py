@@ -1,0 +1,141 @@
+"""Two clicks lead from a spike to the message that had it, also after a day."""
+
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QLocale, QSettings, Qt
+from PySide6.QtWidgets import QApplication, QStyledItemDelegate
+
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.recordings.example import write_example
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.graphs.time_range import EVERYTHING
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
+from tests.qt.recordings import Until, begin, go_on, written
+from tests.qt.scene import NS, START_S, FakeHost, Story, show
+from tests.qt.window.steps import loaded
+
+pytestmark = [pytest.mark.qt_log_ignore("propagateSizeHints", extend=True), pytest.mark.slow]
+SPIKE_S = START_S + 35.25
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.resize(1_280, 800)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+def send_as_the_guide(story: Story, periods: int) -> None:
+    story.phase("node1", Phase.SYNCING)
+    story.phase("node1", Phase.LIVE)
+    for period in range(periods):
+        go_on(story, 5, nodes=("node1",))
+        story.now_s += 0.25
+        stats = {"count": 9, "avg_value_ms": 900.25 if story.now_s == SPIKE_S else 2 + period % 3}
+        stats |= {"min_value_ms": 1, "max_value_ms": 1_800}
+        vote = stats | {"avg_value_ms": 77 if period == 2 else 1}
+        story.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": vote}})
+        story.now_s -= 0.25
+
+
+@pytest.fixture
+async def two_days(window: MainWindow, tmp_path: Path, until: Until) -> AsyncIterator[Story]:
+    """Show everything of a live cluster that had a spike yesterday."""
+    yesterday = await begin(tmp_path / "guide.journal")
+    send_as_the_guide(yesterday, 14)
+    await yesterday.monitor.close_recording()
+    today = await begin(tmp_path / "guide.journal", START_S + 86_400)
+    send_as_the_guide(today, 20)
+    await written(today, until)
+    show(window.view, today.monitor)
+    window.panels.charts.range.follow(EVERYTHING)
+    await until(lambda: drawn(window.panels.charts).known_s[0] < SPIKE_S and not window.panels.charts.is_loading)
+    yield today
+    await today.monitor.close_recording()
+
+
+async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int, until: Until) -> str:
+    """Click a cell of the legend, and return the text of the side panel."""
+    charts, inspector = drawn(window.panels.charts), window.panels.inspector
+    table = charts.tables[charts.graphs.index(shown)]
+    user.click_row(table, table.model().index(row, column))
+    await until(lambda: inspector._loading is None)
+    assert window.panels.side.is_open("inspector")
+    return inspector.text.plain_text
+
+
+async def test_everything_has_each_message_once(window: MainWindow, two_days: Story, until: Until) -> None:
+    charts = window.panels.charts
+    for _step in range(6):
+        charts.redraw()
+        await until(lambda: not drawn(charts).is_loading)
+        times_s = [round(at_s, 3) for at_s, name, _value in samples(charts) if name == "avg" and at_s < START_S + 3_600]
+        assert times_s == [START_S + 5.25 + 5 * period for period in range(14)]
+        assert charts.scale.until_ns <= two_days.now_ns + NS
+        two_days.now_s += 37
+
+
+async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: Story, until: Until) -> None:
+    charts, timeline = window.panels.charts, window.panels.timeline
+    spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
+    user.point(charts, spike)
+    user.click(charts, spike)
+    assert charts.pinned_ns == round(SPIKE_S * 4) * NS // 4
+    titles, average, *_others = legend(charts)
+    assert (titles[0], average[:2]) == ("from node1", ["avg", "900 ms"])
+    assert titles[1].replace(NBSP, " ").startswith(time.strftime("%d %b", time.localtime(SPIKE_S)))
+    timeline.header.chips.choose(RowKind.PERIODIC)
+    await loaded(window, until)
+    assert min(abs(line.row.at_ns / NS - SPIKE_S) for line in timeline.rows._in_view()) < 0.01
+    assert '"avg_value_ms": 900.25' in await click_value(window, graph(charts), 0, 1, until)
+    await loaded(window, until)
+    assert timeline.rows.current is not None
+    assert (timeline.rows.current.type, round(timeline.rows.current.at_ns / NS, 3)) == ("latency", SPIKE_S)
+
+
+@pytest.mark.usefixtures("two_days")
+async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWindow) -> None:
+    charts, tables = window.panels.charts, list[str]()
+    window.panels.graph_actions._with_table(graph(charts), ",", lambda make: tables.append(make()))
+    assert "avg from node1 to all its peers (ms)" in tables[0]
+    delegate = charts.rpc_menu.itemDelegate()
+    assert isinstance(delegate, QStyledItemDelegate)
+    assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]
+
+
+async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: Story, until: Until) -> None:
+    run(live, 5)
+    live.now_s += 0.5
+    latency_report(live, 404.5)
+    live.now_s += 0.5
+    run(live, 5)
+    show(window.view, live.monitor)
+    assert '"p99_value_ms": 404.5' in await click_value(window, graph(window.panels.charts), 1, 3, until)
+
+
+async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
+    window: MainWindow, tmp_path: Path, story: Story, until: Until
+) -> None:
+    write_example(tmp_path / "example.journal")
+    show(window.view, await open_replay(tmp_path / "example.journal", story.monitor.config))
+    charts = window.panels.charts
+    charts.range.follow(EVERYTHING)
+    await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
+    for row in range(3):
+        shown = graph(charts, "wal_fsync")
+        name = charts.tables[charts.graphs.index(shown)].model().index(row, 0).data(Qt.ItemDataRole.AccessibleTextRole)
+        text = await click_value(window, shown, row, 3, until)
+        assert f"From {name} at" in text
+        assert "wal_fsync" in text
