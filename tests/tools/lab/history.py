@@ -67,6 +67,7 @@ class FinalIncident(Period):
     sentence: str
     faults: tuple[FinalFault, ...]
     outages: tuple[FinalOutage, ...] = ()
+    is_about_health: bool = True
 
 
 @dataclass(frozen=True)
@@ -152,7 +153,8 @@ class Collector:
             FinalFault(*self._times(fault), fault["cause"], fault["node_id"] or "", fault["probable"])
             for fault in record["faults"]
         )
-        return FinalIncident(*self._times(record), sentence, tuple(faults), tuple(map(self._outage, record["outages"])))
+        outages = tuple(map(self._outage, record["outages"]))
+        return FinalIncident(*self._times(record), sentence, tuple(faults), outages, record["id"].startswith("health-"))
 
     def _outage(self, record: Mapping[str, Any]) -> FinalOutage:
         shortest_s, longest_s = record["outage_s"]

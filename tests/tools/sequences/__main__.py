@@ -1,5 +1,6 @@
 """Judges the final incidents and the alerts after random sequences of two to four faults. See CONTRIBUTING.md."""
 
+import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterable
@@ -11,9 +12,10 @@ import click
 from tests.tools.lab.history import History
 from tests.tools.lab.replay import SUFFIX
 from tests.tools.lab.run import require_programs, run_isolated
-from tests.tools.sequences.judge import Verdict, judge, mistakes
+from tests.tools.sequences import go, real
+from tests.tools.sequences.case import read_case
+from tests.tools.sequences.judge import FalseSeconds, Judgment, Verdict, judge, mistakes
 from tests.tools.sequences.plan import SequenceTruth
-from tests.tools.sequences.real import read_folder
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.truth.sequence import SequenceRun
 
@@ -23,19 +25,19 @@ _count = click.option("--count", default=1, show_default=True, help="The number 
 _verbose = click.option("-v", "--verbose", is_flag=True, help="Also print the truth and the history of each run.")
 
 
-def _report(runs: Iterable[tuple[str, SequenceTruth, History]], *, verbose: bool) -> None:
+def _report(runs: Iterable[tuple[str, SequenceTruth, History, list[Judgment]]], *, verbose: bool) -> None:
     counts: Counter[str] = Counter()
-    for name, truth, history in runs:
-        judgments = judge(truth, history)
+    for name, truth, history, judgments in runs:
         wrong = mistakes(judgments)
         counts.update(verdict for verdict, _about in judgments)
         counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})
         counts["faults"] += sum(fault.is_visible for fault in truth.faults)
+        counts["false seconds"] += len({at for _, one in judgments if isinstance(one, FalseSeconds) for at in one.at})
         if verbose:
             print(f"=== {name}\n{history.text(truth.lines())}")
         for mistake in wrong:
             print(f"{name}: {mistake}")
-    for row in ("runs", "runs with a mistake", "faults", *Verdict, "alerts sent"):
+    for row in ("runs", "runs with a mistake", "faults", *Verdict, "false seconds", "alerts sent"):
         print(f"{counts[row]:5} {row}")
     sys.exit(int(counts["runs with a mistake"] > 0 or not counts["runs"]))
 
@@ -46,7 +48,8 @@ def _report(runs: Iterable[tuple[str, SequenceTruth, History]], *, verbose: bool
 @_verbose
 def simulate(seed: int, count: int, *, verbose: bool) -> None:
     """Judge simulated sequences."""
-    _report(((f"seed {number}", *SequenceRun(number).play()) for number in range(seed, seed + count)), verbose=verbose)
+    runs = ((f"seed {number}", *SequenceRun(number).play()) for number in range(seed, seed + count))
+    _report(((name, truth, history, judge(truth, history)) for name, truth, history in runs), verbose=verbose)
 
 
 @main.command()
@@ -54,15 +57,22 @@ def simulate(seed: int, count: int, *, verbose: bool) -> None:
 @_seed
 @_count
 @click.option("--jobs", default=3, show_default=True, help="Sequences at a time.")
-def record(folder: Path, seed: int, count: int, jobs: int) -> None:
-    """Record sequences on real etcd, without judging them. As root."""
-    require_programs(over_ssh=False)
+@click.option("--helios", type=click.Path(exists=True), help="Run the Go server, from this checkout of upstream.")
+@click.option("--delays", is_flag=True, help="With --helios: now and then, delay the Raft traffic of a node.")
+def record(folder: Path, *, seed: int, count: int, jobs: int, helios: str | None, delays: bool) -> None:
+    """Record sequences on real etcd or on the Go server, without judging them. As root."""
+    if delays and not helios:
+        raise click.UsageError("--delays needs --helios.")
+    require_programs(over_ssh=False, with_etcd=not helios)
+    if helios and not go.is_built() and subprocess.run([go.SOURCES / "build.sh", helios, go.NODE.parent]).returncode:
+        sys.exit(1)
+    name, module, read = ("go", go, read_case) if helios else ("etcd", real, real.read_folder)
 
     def run(number: int) -> bool:
-        path = folder / f"etcd-{number}"
-        error = run_isolated("tests.tools.sequences.real", path, number)
+        path = folder / f"{name}-{number}"
+        error = run_isolated(module.__name__, path, number, *["delays"] * delays)
         try:
-            read_folder(path).write(path.with_suffix(SUFFIX))
+            read(path).write(path.with_suffix(SUFFIX))
         except (OSError, ValueError) as reason:
             error = error or str(reason)
         print(f"{path.name}: {error or 'done'}", file=sys.stderr)
@@ -79,7 +89,7 @@ def judge_recordings(paths: tuple[Path, ...], *, verbose: bool) -> None:
     """Judge recordings, or folders of them; by default the kept recordings."""
     found = (sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path] for path in paths or [RECORDINGS])
     recordings = ((file.name.removesuffix(SUFFIX), read_recording(file)) for files in found for file in files)
-    _report(((name, recording.truth, recording.history()) for name, recording in recordings), verbose=verbose)
+    _report(((name, recording.truth, *recording.judged()) for name, recording in recordings), verbose=verbose)
 
 
 if __name__ == "__main__":

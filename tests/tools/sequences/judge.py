@@ -1,17 +1,23 @@
-"""Compares the final incidents and the alerts of a run with its truth. Faults may be grouped in any way."""
+"""Compares the final incidents, the alerts and each second of a run with its truth. Faults may be grouped freely."""
 
-from collections.abc import Iterator
+import math
+from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
+from itertools import combinations
 from typing import Final, NamedTuple
 
+from helios_desktop.core.model.health import LOST
 from tests.tools.lab.declaration import EFFECTS
-from tests.tools.lab.history import FinalFault, History, Notification, Period
-from tests.tools.sequences.plan import LOST_KINDS, SequenceTruth, TrueFault
+from tests.tools.lab.history import FinalFault, FinalOutage, History, Notification, Period
+from tests.tools.lab.judge import Row
+from tests.tools.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, SequenceTruth, TrueFault
 
 NEAR_S: Final = 3
 """A fault is named by a statement that is at most this far from it."""
-REPORT_S: Final = 7
-"""A Helios gateway reports every 5 s, so a monitor can be this late."""
+SETTLE_S: Final = 8
+"""For this time after the truth has changed, a monitor may still say what was true before."""
+RANGE_S: Final = 20
+"""By this much, each bound of a stated outage may miss its true length."""
 EARLY_S: Final = 10
 RECOVERY_S: Final = 30
 """A stated fault can begin that much before the true fault, and end this much after it."""
@@ -29,6 +35,7 @@ CAUSES: Final = {
     "freeze": frozenset({"frozen"}),
     "slow_disk": frozenset({"slow_disk", "slow_replication"}),
     "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
+    "quota": frozenset({"no_space", "no_compaction"}),
     "stall": frozenset({"writes_stopped"}),
 }
 _VAGUE: Final = frozenset({"unreachable", "not_responding", "not_ready", "caught_up"})
@@ -47,10 +54,14 @@ class Verdict(StrEnum):
     INVENTED = "invented fault of the cluster"
     WRONG_TIME = "wrong time"
     WRONG_OUTAGE = "outage outside its range"
+    WIDE_OUTAGE = "outage stated too widely"
     ABSENT_OUTAGE = "outage absent"
+    OVERLAP = "overlapping incidents"
     NO_ALERT = "long fault without an alert"
     NO_CRITICAL_ALERT = "long outage without a critical alert"
     FALSE_ALERT = "alert without a fault"
+    DOUBLE_ALERT = "two critical alerts at once"
+    FALSE_STATEMENT = "false statement"
 
 
 class Judgment(NamedTuple):
@@ -60,46 +71,97 @@ class Judgment(NamedTuple):
     about: object
 
 
-def judge(truth: SequenceTruth, history: History) -> list[Judgment]:
+class FalseSeconds(NamedTuple):
+    """A statement, and the ticks at which it was made although it was false."""
+
+    statement: str
+    at: list[float]
+
+    def __str__(self) -> str:
+        return f"{self.statement} ({len(self.at)} s between {self.at[0]:.0f} and {self.at[-1]:.0f} s)"
+
+
+def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
+    """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
+    wrong = [said for said in history.faults if _has_wrong_cause(truth, said) and not (may_guess and said.is_probable)]
+    health = [incident for incident in history.incidents if incident.is_about_health]
     return [
-        *(_judge_fault(truth, history, fault) for fault in truth.faults if fault.is_visible),
-        *_false_faults(truth, history),
+        *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, wrong)),
+        *_false_faults(truth, history, wrong),
         *_wrong_outages(truth, history),
+        *(
+            Judgment(Verdict.OVERLAP, f"{first.times} and {second.times}")
+            for first, second in combinations(health, 2)
+            if max(first.since, second.since) < min(first.until, second.until)
+        ),
         *_wrong_alerts(truth, history),
     ]
+
+
+def false_seconds(truth: SequenceTruth, rows: Iterable[Row]) -> list[Judgment]:
+    found: dict[str, list[float]] = {}
+    for row in rows:
+        for statement in _false_statements(truth, row) if row.at < truth.end else ():
+            found.setdefault(statement, []).append(row.at)
+    return [Judgment(Verdict.FALSE_STATEMENT, FalseSeconds(*item)) for item in found.items()]
+
+
+def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
+    def is_settled(periods: Sequence[Period]) -> bool:
+        return any(period.since + SETTLE_S < row.at < period.until for period in periods)
+
+    def is_recent(periods: Sequence[Period]) -> bool:
+        return any(period.since - 1 < row.at < period.until + SETTLE_S for period in periods)
+
+    lost = [node for node, reachability in row.members.items() if reachability in LOST]
+    if row.writes == "working" and (is_settled(truth.outages) or 2 * len(lost) > len(row.members)):
+        yield "writes work"
+    if row.writes == "stopped" and not is_recent(truth.outages):
+        yield "writes are stopped"
+    for node, reachability in row.members.items():
+        own = [fault for fault in truth.faults if fault.node == node]
+        if node in lost and not is_recent([fault for fault in own if fault.kind in (*LOST_KINDS, "loss")]):
+            yield f"{node} is lost"
+        if reachability == "reachable" and is_settled([fault for fault in own if fault.kind in LOST_KINDS]):
+            yield f"{node} is reachable"
 
 
 def mistakes(judgments: list[Judgment]) -> list[str]:
     return [f"{verdict}: {about}" for verdict, about in judgments if verdict not in (Verdict.RIGHT, Verdict.VAGUE)]
 
 
+def _member_faults(truth: SequenceTruth) -> list[TrueFault]:
+    return [fault for fault in truth.faults if fault.kind not in BLOCKED_KINDS]
+
+
 def _faults_behind(truth: SequenceTruth, said: FinalFault) -> list[TrueFault]:
-    return [fault for fault in truth.faults if said.node in ("", fault.node) and fault.overlaps(said, REPORT_S)]
+    return [one for one in _member_faults(truth) if said.node in ("", one.node) and one.overlaps(said, REPORT_S)]
 
 
 def _has_wrong_cause(truth: SequenceTruth, said: FinalFault) -> bool:
     true = _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, said)))
-    return not said.is_probable and said.cause not in true
+    return said.cause not in true
 
 
-def _judge_fault(truth: SequenceTruth, history: History, fault: TrueFault) -> Judgment:
+def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) -> Iterator[Judgment]:
     own = [said for said in history.faults if said.node == fault.node and said.cause not in _EFFECTS]
-    if wrong := [said for said in own if said.overlaps(fault, REPORT_S) and _has_wrong_cause(truth, said)]:
-        return Judgment(Verdict.WRONG_CAUSE, f"{fault} is called {wrong[0].cause}")
     near = [said for said in own if said.overlaps(fault, NEAR_S)]
-    if any(said.cause in CAUSES[fault.kind] for said in near):
-        return Judgment(Verdict.RIGHT, fault)
-    is_vague = any(said.is_probable or said.cause in _VAGUE for said in near)
-    return Judgment(Verdict.VAGUE if is_vague else Verdict.MISSED, fault)
+    if causes := sorted({said.cause for said in own if said.overlaps(fault, REPORT_S) and said in wrong}):
+        yield Judgment(Verdict.WRONG_CAUSE, f"{fault} is called {' and '.join(causes)}")
+    elif fault.is_visible and any(said.cause in CAUSES[fault.kind] for said in near):
+        yield Judgment(Verdict.RIGHT, fault)
+    elif fault.is_visible:
+        is_vague = any(said.is_probable or said.cause in _VAGUE for said in near)
+        yield Judgment(Verdict.VAGUE if is_vague else Verdict.MISSED, fault)
 
 
-def _false_faults(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
+def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault]) -> Iterator[Judgment]:
     for said in history.faults:
         behind = _faults_behind(truth, said)
         if said.cause in _EFFECTS:
-            if not any(said.overlaps(trouble, LONG_S) for trouble in (*truth.faults, *truth.outages)):
+            if not any(said.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
                 yield Judgment(Verdict.INVENTED, said)
-        elif not behind or (not said.node and _has_wrong_cause(truth, said)):
+        elif not behind or (not said.node and said in wrong):
             yield Judgment(Verdict.BLAMED if said.node else Verdict.INVENTED, said)
         elif (
             said.since < min(fault.since for fault in behind) - EARLY_S
@@ -110,15 +172,34 @@ def _false_faults(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
 
 def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
     for true in truth.outages:
-        if true.is_visible and not any(said.overlaps(true) for said in history.outages):
+        stated = [said for said in history.outages if said.overlaps(true)]
+        if true.is_visible and not stated:
             yield Judgment(Verdict.ABSENT_OUTAGE, true)
+        elif stated and all(true.length_s > said.longest_s + truth.error_s for said in stated):
+            yield Judgment(Verdict.WRONG_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
+        elif true.is_visible and all(said.shortest_s < true.until - max(0, true.since) - RANGE_S for said in stated):
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
     for said in history.outages:
         # A monitor cannot tell outages apart that follow each other closely.
         lengths_s = [true.length_s for true in truth.outages if true.overlaps(said)]
         longest_s = max(lengths_s, default=0)
-        is_overstated = said.is_proved and said.shortest_s > sum(lengths_s) + truth.error_s
-        if is_overstated or longest_s > said.longest_s + truth.error_s:
+        if said.is_proved and said.shortest_s > sum(lengths_s) + truth.error_s:
             yield Judgment(Verdict.WRONG_OUTAGE, f"{said} lasted {longest_s:.1f} s")
+        elif _ends_too_late(truth, said):
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{said} lasted {longest_s:.1f} s")
+
+
+def _ends_too_late(truth: SequenceTruth, said: FinalOutage) -> bool:
+    if not said.is_proved and any(said.since <= at <= said.until for at in truth.blind_s):
+        return False  # it is about the observed members, and they were the ones that were lost
+    joined: list[Period] = []
+    for true in truth.outages:
+        since = joined.pop().since if joined and true.overlaps(joined[-1], REPORT_S) else true.since
+        joined.append(Period(since, true.until))
+    near = [true for true in joined if true.overlaps(said, truth.error_s)]
+    if max((true.length_s for true in near), default=0) + RANGE_S < said.longest_s < math.inf:
+        return True
+    return min(said.until, truth.end) > max((true.until for true in near), default=said.since) + RANGE_S
 
 
 def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
@@ -133,6 +214,9 @@ def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
     for news in history.sent():
         if not _has_reason(truth, news):
             yield Judgment(Verdict.FALSE_ALERT, f"{news.level} at {news.at:.0f} s")
+    for at in sorted({news.at for news in history.sent() if news.level == "critical"}):
+        if sum(news.level == "critical" and news.is_about_cluster for news in history.active(at)) > 1:
+            yield Judgment(Verdict.DOUBLE_ALERT, f"at {at:.0f} s")
 
 
 def _alerts_during(history: History, period: Period) -> list[Notification]:

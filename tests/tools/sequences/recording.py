@@ -1,4 +1,4 @@
-"""Recordings of sequences: `etcd-SEED`, and `go-NAME` of three nodes of the Go server (commit 8187d96).
+"""Recordings of sequences: `etcd-NAME`, and `go-NAME` of three nodes of the Go server (commit 8187d96).
 
 The Go nodes had one write per second, a heartbeat of 200 ms and an election timeout of 1.5 s. Their truth is from
 their logs, and their times count from the start of the run.
@@ -13,6 +13,7 @@ import msgspec
 from helios_desktop.core.model.observation import Observation
 from tests.tools.lab.history import History
 from tests.tools.lab.replay import replay_with_history
+from tests.tools.sequences.judge import Judgment, false_seconds, judge
 from tests.tools.sequences.plan import SequenceTruth
 
 RECORDINGS: Final = Path(__file__).parent / "recordings"
@@ -27,7 +28,13 @@ class Recording(msgspec.Struct, frozen=True):
 
     def history(self) -> History:
         """Return what the present rules make of it."""
-        return replay_with_history(self.observations, self.zero_ns)[1]
+        return self.judged()[0]
+
+    def judged(self) -> tuple[History, list[Judgment]]:
+        """Return the history, and the judgments of it and of each second."""
+        rows, history = replay_with_history(self.observations, self.zero_ns)
+        is_etcd = any(one.source.endswith("/maintenance/status") for one in self.observations)
+        return history, [*judge(self.truth, history, may_guess=is_etcd), *false_seconds(self.truth, rows)]
 
     def write(self, path: Path) -> None:
         """Write a compressed file."""

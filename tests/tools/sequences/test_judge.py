@@ -7,11 +7,17 @@ from typing import Any, Final
 import pytest
 
 from tests.tools.lab.history import FinalFault, FinalIncident, FinalOutage, History, Notification
-from tests.tools.sequences.judge import Verdict, judge
+from tests.tools.lab.judge import Row
+from tests.tools.sequences.judge import Verdict, false_seconds, judge, mistakes
 from tests.tools.sequences.plan import SequenceTruth, TrueFault, TrueOutage
 
 TRUTH: Final = SequenceTruth(
-    (TrueFault(0, 40, "kill", "n1"), TrueFault(20, 50, "freeze", "n2"), TrueFault(80, 110, "slow_disk", "n3")),
+    (
+        TrueFault(0, 40, "kill", "n1"),
+        TrueFault(20, 50, "freeze", "n2"),
+        TrueFault(80, 110, "slow_disk", "n3"),
+        TrueFault(130, 150, "gateway_dropped", "n1", is_visible=False),
+    ),
     (TrueOutage(20, 41),),
     end=200,
 )
@@ -26,9 +32,12 @@ def verdicts(
     faults: tuple[FinalFault, ...] = (FROZEN,),
     outages: tuple[FinalOutage, ...] = (OUTAGE,),
     sent: tuple[Notification, ...] = (WORSE,),
+    more: tuple[FinalIncident, ...] = (),
+    *,
+    may_guess: bool = False,
 ) -> list[Verdict]:
-    history = History((FinalIncident(0, 112, "", (*OTHERS, *faults), outages),), (FIRST, *sent))
-    return [judgment.verdict for judgment in judge(TRUTH, history)]
+    history = History((FinalIncident(0, 112, "", (*OTHERS, *faults), outages), *more), (FIRST, *sent))
+    return [judgment.verdict for judgment in judge(TRUTH, history, may_guess=may_guess)]
 
 
 def test_honest_history_is_right_about_each_fault() -> None:
@@ -40,7 +49,14 @@ def test_honest_history_is_right_about_each_fault() -> None:
     [
         ({"faults": ()}, Verdict.MISSED),
         ({"faults": (replace(FROZEN, cause="unreachable"),)}, Verdict.VAGUE),
-        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),)}, Verdict.VAGUE),
+        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),), "may_guess": True}, Verdict.VAGUE),
+        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),)}, Verdict.WRONG_CAUSE),
+        ({"faults": (FROZEN, FinalFault(131, 150, "unreachable", "n1"))}, Verdict.BLAMED),
+        ({"more": (FinalIncident(100, 120, "", ()),)}, Verdict.OVERLAP),
+        ({"outages": (replace(OUTAGE, longest_s=45),)}, Verdict.WIDE_OUTAGE),
+        ({"outages": (replace(OUTAGE, shortest_s=0),)}, Verdict.WIDE_OUTAGE),
+        ({"outages": (replace(OUTAGE, until=math.inf, longest_s=math.inf),)}, Verdict.WIDE_OUTAGE),
+        ({"sent": (WORSE, replace(WORSE, key=("incident", "space")))}, Verdict.DOUBLE_ALERT),
         ({"faults": (FROZEN, replace(FROZEN, cause="stopped"))}, Verdict.WRONG_CAUSE),
         ({"faults": (FROZEN, replace(FROZEN, node="n3", is_probable=True))}, Verdict.BLAMED),
         ({"faults": (FROZEN, FinalFault(20, 30, "slow_replication"))}, Verdict.INVENTED),
@@ -58,3 +74,22 @@ def test_honest_history_is_right_about_each_fault() -> None:
 )
 def test_planted_mistake_is_caught(lie: dict[str, Any], verdict: Verdict) -> None:
     assert [found for found in verdicts(**lie) if found is not Verdict.RIGHT] == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("writes", "n2", "expected"),
+    [
+        ("working", "unknown", "writes work (12 s between 29 and 40 s)"),
+        ("stopped", "unknown", "writes are stopped (16 s between 15 and 59 s)"),
+        ("unknown", "reachable", "n2 is reachable (21 s between 29 and 49 s)"),
+        ("unknown", "partitioned", "n2 is lost (7 s between 15 and 59 s)"),
+    ],
+)
+def test_statement_is_false_once_the_truth_has_settled(writes: str, n2: str, expected: str) -> None:
+    rows = [Row(at, "unknown", writes, members={"n2": n2}) for at in range(15, 60)]
+    assert mistakes(false_seconds(TRUTH, rows)) == [f"false statement: {expected}"]
+
+
+def test_writes_never_work_while_a_majority_is_called_lost() -> None:
+    row = Row(22, "degraded", "working", members={"n1": "unreachable", "n2": "unreachable", "n3": "reachable"})
+    assert mistakes(false_seconds(TRUTH, [row])) == ["false statement: writes work (1 s between 22 and 22 s)"]
