@@ -13,7 +13,7 @@ EMPTY = RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0)
 def record_of(*durations_s: float) -> RpcRecord:
     timings = RpcTimings()
     for duration_s in durations_s:
-        timings.add(duration_s)
+        timings.add(duration_s, 0)
     return timings.to_record()
 
 

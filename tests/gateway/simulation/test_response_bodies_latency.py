@@ -12,7 +12,7 @@ DURATIONS = st.lists(st.floats(min_value=1e-4, max_value=1.0), min_size=1, max_s
 def timings(durations_s: list[float]) -> RpcTimings:
     recorded = RpcTimings()
     for duration_s in durations_s:
-        recorded.add(duration_s)
+        recorded.add(duration_s, 0)
     return recorded
 
 

@@ -77,9 +77,13 @@ class RpcTimings:
         self.min_s = inf
         self.max_s = 0.0
         self.recent: deque[float] = deque(maxlen=MAX_SAMPLES)
+        self.waited: deque[float] = deque(maxlen=MAX_SAMPLES)
+        self.hung_since: deque[float] = deque(maxlen=10 * MAX_SAMPLES)
 
-    def add(self, duration_s: float) -> None:
-        """Record a completed round trip."""
+    def add(self, duration_s: float, now: float) -> None:
+        """Record a completed round trip. With each, two of the requests that hung would end, too."""
+        self.waited.append(duration_s)
+        self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
         self.count += 1
         self.total_s += duration_s
         self.recent.append(duration_s)
@@ -102,6 +106,7 @@ class RpcTimings:
             percentile(recent, 0.99) * 1e3,
             self.error_count,
             tuple(duration_s * 1e3 for duration_s in self.recent),
+            tuple(self.waited),
         )
 
 
@@ -176,7 +181,7 @@ class RoundTrips:
         if pending is not None:
             sent_s, peer, timings = pending
             duration_s = now - sent_s
-            timings.add(duration_s)
+            timings.add(duration_s, now)
             peer.recent.append(duration_s)
             peer.last_contact_s = now
             peer.consecutive_errors = peer.consecutive_refusals = 0
@@ -197,6 +202,8 @@ class RoundTrips:
             if peer.last_contact_s is None or sent_s > peer.last_contact_s:
                 peer.consecutive_errors += 1
             timings.error_count += 1
+            if not peer.consecutive_refusals:
+                timings.hung_since.append(sent_s)
         for request_id in expired:
             del self._pending[request_id]
 

@@ -77,7 +77,8 @@ class RpcRecord(Struct, frozen=True):
     """Round-trip times of one type of RPC; all values are 0 if `count` is 0.
 
     Minimum, maximum and average cover all round trips. Percentiles cover `recent_ms`, the last hundred, oldest first.
-    Errors are requests without a reply in time.
+    Errors are requests without a reply in time. `waited_s` has the last hundred round trips of a sender that, like the
+    Go server, waits for those instead, until the peer is back.
     """
 
     count: int
@@ -90,6 +91,7 @@ class RpcRecord(Struct, frozen=True):
     p99_ms: float
     error_count: int
     recent_ms: tuple[float, ...] = ()
+    waited_s: tuple[float, ...] = ()
 
 
 class PeerRecord(Struct, frozen=True):

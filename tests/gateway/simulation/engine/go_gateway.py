@@ -1,10 +1,13 @@
 """What a Go gateway believes about its node and the others, which is not always true (wire.md §9)."""
 
+from collections.abc import Sequence
+from statistics import fmean
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_gateway.simulation.engine.reports import NodeView, PeerRecord, PeerView
+from helios_gateway.simulation.engine.history import percentile
+from helios_gateway.simulation.engine.reports import NodeView, PeerRecord, PeerView, RpcRecord
 
 _REFUSALS_UNTIL_UNREACHABLE: Final = 3
 
@@ -13,6 +16,7 @@ def as_go_gateway(view: NodeView) -> NodeView:
     """Return the view of a node as its Go gateway would report it, which is not always true (wire.md §9).
 
     - Only a refused connection counts as an error, so a peer whose packets are dropped stays reachable.
+    - Times cover the last hundred requests of each kind, with those that hung; `aggregated` mixes all of these.
     - Only the leader knows who the leader is.
     - After the first snapshot the log index starts again at 1, while the commit index stays. Nothing more is applied
       until the new index has passed the old commit index.
@@ -39,7 +43,23 @@ def as_go_gateway(view: NodeView) -> NodeView:
 
 def _without_timeouts(record: PeerRecord) -> PeerRecord:
     refusals = record.consecutive_refusals
-    return replace(record, reachable=refusals < _REFUSALS_UNTIL_UNREACHABLE, consecutive_errors=refusals)
+    kinds = (record.append_entries, record.request_vote, record.install_snapshot)
+    return replace(
+        record,
+        append_entries=_of_samples(record.append_entries, record.append_entries.waited_s),
+        request_vote=_of_samples(record.request_vote, record.request_vote.waited_s),
+        aggregated=_of_samples(record.aggregated, [sample for kind in kinds for sample in kind.waited_s]),
+        reachable=refusals < _REFUSALS_UNTIL_UNREACHABLE,
+        consecutive_errors=refusals,
+    )
+
+
+def _of_samples(record: RpcRecord, samples_s: Sequence[float]) -> RpcRecord:
+    if not samples_s:
+        return record
+    ms = sorted(1e3 * sample for sample in samples_s)
+    p50, p90, p99 = (percentile(ms, share) for share in (0.5, 0.9, 0.99))
+    return replace(record, min_ms=ms[0], max_ms=ms[-1], avg_ms=fmean(ms), p50_ms=p50, p90_ms=p90, p99_ms=p99)
 
 
 def _after_snapshot(peer: PeerView, base: int) -> PeerView:

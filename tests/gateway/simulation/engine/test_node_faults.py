@@ -150,6 +150,20 @@ def test_go_gateway_calls_a_stopped_peer_unreachable() -> None:
     assert as_go_gateway(simulation.view(leader)).latency[follower].consecutive_errors == 0
 
 
+def test_go_gateway_counts_requests_that_hung_until_a_hundred_others_have_followed() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(Freeze(follower))
+    simulation.advance(20.0)
+    simulation.apply(Thaw(follower))
+    times_ms = []
+    for seconds in (3.0, 60.0):
+        simulation.advance(seconds)
+        times_ms.append(as_go_gateway(simulation.view(leader)).latency[follower].append_entries)
+    soon, later = times_ms
+    assert soon.min_ms < 100 < 10_000 < soon.p90_ms
+    assert later.max_ms < 1_000
+
+
 def test_go_gateway_names_the_leader_only_if_its_node_leads() -> None:
     simulation, leader, follower = running_cluster()
     assert simulation.view(follower).leader == leader
