@@ -3,7 +3,8 @@
 A condition is an incident of the cluster, or a problem of the monitor itself.
 """
 
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Set as AbstractSet
 from types import MappingProxyType
 from typing import Final
 
@@ -56,6 +57,10 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers):
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
+    # That data arrives again is no good news while it does not show whether writes work.
+    seen_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
+    if state.health.writes is Writes.UNKNOWN and state.now_ns - seen_ns < CALM_NS:
+        unknown.add("observer_lost")
     if not state.members:
         unknown.add("incident")
     spans = (span for incident in state.open_incidents for span in incident.spans)
@@ -132,7 +137,7 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
 
 
 def _lost_observers(
-    state: ClusterState, missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool
+    state: ClusterState, missing: list[ObserverState], nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
     """Find the servers that are lost. `nodes` are the lost members, which have an incident."""
     if are_all_lost and any(observer.node not in nodes for observer in missing):
@@ -144,8 +149,11 @@ def _lost_observers(
         # A power loss of all members looks just like this.
         yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
         return
+    # A server that has never reported can be that of any lost member whose own server is unknown.
+    nameless = sum(observer.node is None for observer in missing)
+    has_owners = nameless <= len(nodes - {observer.node for observer in state.observers.values()})
     for observer in missing:
-        if observer.node in nodes:
+        if observer.node in nodes or (observer.node is None and has_owners):
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
         text = f"No status from {observer.server} {name}. {tunnel_doubt([observer]) or lateness_doubt(state)}".rstrip()

@@ -19,6 +19,7 @@ _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"
 _NETWORK: Final = "network"
+_PAST_OUTAGE: Final = "past outage"
 
 
 class Urgency(NamedTuple):
@@ -53,7 +54,21 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
         if has_lasted:
             severity, due = max(severity, _severity(spans)), due | {trouble}
         named |= {trouble}
+    if missed := _unannounced_outages(incident):
+        return Urgency(
+            Severity.CRITICAL, due | {Trouble(_PAST_OUTAGE, missed)}, named | {Trouble(_PAST_OUTAGE, missed)}
+        )
     return Urgency(severity, due, named)
+
+
+def _unannounced_outages(incident: Incident) -> int:
+    """Return how many serious outages were only proved when they were over, by uptimes or by the commit index."""
+    critical = [span for span in incident.spans if span.severity is Severity.CRITICAL]
+    return sum(
+        not _has_lasted([span for span in critical if outage.began_ns[0] <= span.last_ns and span.found_ns <= end_ns])
+        for outage in incident.outages
+        if outage.is_serious and (end_ns := outage.ended_ns) is not None
+    )
 
 
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:

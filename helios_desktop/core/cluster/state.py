@@ -17,7 +17,7 @@ from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Diagnosis, Observation, Phase
+from helios_desktop.core.model.observation import RECEIVING, STATUS_PERIOD_NS, Cause, Diagnosis, Observation, Phase
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -232,6 +232,11 @@ class ObserverState(Struct, frozen=True, gc=False):
         return self.connection.diagnosis is Diagnosis.FORWARDED_PORT
 
     @property
+    def is_failing(self) -> bool:
+        """Whether the monitor tries to connect, and has failed at least once."""
+        return self.connection.phase not in {*RECEIVING, *NOT_CONNECTED} and self.connection.attempt > 0
+
+    @property
     def is_down(self) -> bool:
         """Whether its last attempt to get a status has failed, and it will try again."""
         return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)
@@ -311,11 +316,12 @@ class PendingEvent(Struct, frozen=True, gc=False):
 
 
 class Rise(Struct, frozen=True, gc=False):
-    """Writes were applied in `term`, later than `after_ns` and by `at_ns`."""
+    """Writes were applied up to `progress` in `term`, later than `after_ns` and by `at_ns`."""
 
     term: int
     after_ns: int
     at_ns: int
+    progress: int = 0
 
 
 class WriteHistory(Struct, frozen=True, gc=False):
@@ -325,12 +331,15 @@ class WriteHistory(Struct, frozen=True, gc=False):
     rises:    the last times at which it rose, oldest first
     since_ns: since when a write would have been seen
     led_ns:   the last time at which a leader is proved to have had a majority
+    slowed_ns, slow_ns: the first and the last time at which writes were slow lately; 0 if they were not
     """
 
     highest: Sourced[int] | None = None
     rises: tuple[Rise, ...] = ()
     since_ns: int = 0
     led_ns: int = 0
+    slowed_ns: int = 0
+    slow_ns: int = 0
 
 
 class DataLoss(Struct, frozen=True, gc=False):
@@ -372,6 +381,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     pending_events:   the last events that another report may complete
     data_losses:      those of the last minutes
     open_incidents:   the incidents that are not resolved yet
+    resolved_ns:      when the last closed incident of bad health was over. No later one begins before that
     recent_findings:  the last finding of each rule about each member, for `Facts.recent`
     last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
     late_ns:          when a tick was last late; last_sleep: the last time without ticks. See `lateness.py`
@@ -395,6 +405,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})
     data_losses: tuple[Sourced[DataLoss], ...] = ()
     open_incidents: tuple[Incident, ...] = ()
+    resolved_ns: int = 0
     recent_findings: tuple[Span, ...] = ()
     last_tick: Observation | None = None
     logged_until_ns: int | None = None

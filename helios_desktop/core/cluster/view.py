@@ -16,10 +16,11 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
+from helios_desktop.core.cluster.health.outages import track_majority, track_progress, track_verdict, update_outages
 from helios_desktop.core.cluster.health.proved import look_back, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
-from helios_desktop.core.cluster.health.writes import judge_writes, track_majority, track_progress, update_outages
+from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import update_incidents
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
@@ -186,7 +187,7 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
         outages=proved_outages(evidence)
         if has_hindsight
         else update_outages(evidence, leadership, verdict, is_elected=is_elected),
-        writes=track_majority(state.writes, evidence, leadership.leader),
+        writes=track_verdict(track_majority(state.writes, evidence, leadership.leader), verdict, state.now_ns),
         nodes=collect_nodes(evidence, leadership.leader, members),
     )
     facts = Facts(state, evidence, leadership, members, verdict)
@@ -405,20 +406,26 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
     for node, member in after.health.members.items():
         lost_ns = _lost_since_ns(before, node)
         shown_by = None if member.reason is None else member.reason.evidence
+        responds = member.reachability is Reachability.REACHABLE or member.role is Role.FOLLOWER
         if member.is_lost and lost_ns is None and member.reason is not None:
             body = NodeReach(node, f"it {member.reason.predicate}", after.now_ns, member.is_stopped)
             event = inferred("node_unreachable", node, body, observation, shown_by)
             yield replace(event, after_ns=member.took_part_ns)
-        elif member.reachability is Reachability.REACHABLE and lost_ns is not None:
+        elif lost_ns is not None and responds and _lost_since_ns(after, node) is None:
             event = inferred("node_reachable", node, NodeReach(node, "", lost_ns), observation, shown_by)
             yield replace(event, after_ns=None)
 
 
 def _lost_since_ns(state: ClusterState, node: str) -> int | None:
-    """Return when the member was found to be lost; None if it has been reachable since. Unknown does not count."""
-    lost_ns = None
+    """Return when the member was found to be lost; None if it has come back since.
+
+    It is back if it is reachable, or if it was silent and now reports that it follows. Unknown does not count.
+    """
+    lost_ns, has_followed = None, False
     for span in reversed(state.role_spans.get(node, ())):
-        if span.role is None or span.reachability is Reachability.REACHABLE:
+        is_back = has_followed and span.reachability is Reachability.UNREACHABLE
+        if span.role is None or span.reachability is Reachability.REACHABLE or is_back:
             break
         lost_ns = span.since_ns if span.reachability in LOST else lost_ns
+        has_followed = span.reachability not in LOST and (has_followed or span.role is Role.FOLLOWER)
     return lost_ns

@@ -17,6 +17,7 @@ NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
 CALM_NS: Final = 30 * NS
 """An incident closes after this time without trouble. A gateway can take that long to report a restart."""
+_SERIOUS_NS: Final = 8 * NS  # in our runs, an election of the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
 """Each event has a copy of the spans, so endless trouble continues in a new incident."""
 LOST_CLUE: Final = "lost"
@@ -59,6 +60,11 @@ class Outage(Struct, frozen=True, gc=False):
     def is_certain(self) -> bool:
         """Whether the whole cluster was without writes for some time. Otherwise that is only possible."""
         return self.is_proved and (self.shortest_ns > 0 or self.ended_ns is None)
+
+    @property
+    def is_serious(self) -> bool:
+        """Whether it is proved to have lasted longer than an election, even if that was only found afterwards."""
+        return self.is_proved and self.shortest_ns >= _SERIOUS_NS
 
     @property
     def label(self) -> str:
@@ -363,6 +369,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def severity(self) -> Severity:
         """The highest so far. Planned work and notes are a NOTICE, and get no alert."""
+        if not self.is_logged and any(outage.is_serious for outage in self.outages):
+            return Severity.CRITICAL
         return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.spans)])
 
     @property

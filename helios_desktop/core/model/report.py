@@ -206,12 +206,15 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
-    """The requests of a member to one peer since its start, as reported at `at_ns`, and their round trips."""
+    """The requests of a member to one peer since its start, as reported at `at_ns`.
+
+    typical_ms: how long the peer has lately needed for `append_entries`; fastest_ms: its best time for any request
+    """
 
     at_ns: int
     answered: BoundedInt
     failed: BoundedInt
-    mean_ms: float
+    typical_ms: float
     fastest_ms: float
 
 
@@ -220,8 +223,8 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 
     contact_ns:   a message arrived at this time or later; None if none is known
     quiet_ns:   none has arrived since this time; None if that is unknown
-    is_failing: its requests fail, although it is unknown since when
-    counts:     from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
+    is_failing:   its last requests have failed
+    counts:       from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
     """
 
     contact_ns: int | None = None

@@ -130,6 +130,21 @@ class MemberSessions:
             if observer is not None and observer.node == node and observer.connection.phase is Phase.BACKOFF:
                 session.skip_backoff()
 
+    def retry_missing(self) -> None:
+        """Retry an absent gateway once per status period while others report, so that its return is seen in time.
+
+        Unless the leader is watched, nothing else would show it. Call this about once per second.
+        """
+        state = self._owner.state
+        if all(observer.freshness.is_stale for observer in state.observers.values()):
+            return
+        for name, observer in state.observers.items():
+            connection = observer.connection
+            is_absent = connection.phase is Phase.BACKOFF and connection.cause in (Cause.REFUSED, Cause.TIMEOUT)
+            is_due = state.now_ns - (connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
+            if is_absent and is_due and not observer.capabilities.is_own_process and name in self.by_name:
+                self.by_name[name].skip_backoff()
+
     def on_connection(self, observation: Observation) -> None:
         """Note a change of the connection of a session."""
         self._retries.on_change(observation.observer, connection_change(observation), self._steady_ns())

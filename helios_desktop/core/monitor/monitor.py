@@ -238,6 +238,7 @@ class Monitor:
                     self._sessions.start(group)
                 while True:
                     await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
+                    self._sessions.retry_missing()
                     if self.config.is_unattended:
                         self._sessions.retry_rejected()
                     if self._is_relayed and not self._is_cut_off:

@@ -21,7 +21,6 @@ from tests.core.cluster.scene import NS, START_S, Scene, captured, keep
 SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
 IDLE = (Health.HEALTHY, Writes.IDLE)
-UNKNOWN_PEERS = (Health.UNKNOWN, Writes.IDLE)
 """The leader did not report when its peers responded."""
 UNKNOWN = (Health.UNKNOWN, Writes.UNKNOWN)
 STALLED = (Health.CRITICAL, Writes.STOPPED)
@@ -101,7 +100,7 @@ SCENARIOS = {
     "two_clients": Scenario(None, STATUS_OFF, UNKNOWN),
     "unknown_type": STEADY,
     "unsubscribe": Scenario(None, STATUS_OFF, UNKNOWN, [LEADS, ERROR, ERROR]),
-    "uptime_broadcast": Scenario("node-3", EMPTY | UNHEARD, UNKNOWN_PEERS),
+    "uptime_broadcast": Scenario("node-3", EMPTY, (Health.HEALTHY, Writes.IDLE)),
     "no_quorum_candidate_loop": Scenario(
         None,
         {"node-1": "unknown None None", "node-2": "candidate 21 4", "node-3": "unknown None None"},

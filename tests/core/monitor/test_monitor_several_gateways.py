@@ -5,11 +5,14 @@ import random
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
+import pytest
+
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net import retry
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
@@ -79,3 +82,18 @@ async def test_three_gateways_are_merged_and_one_can_stop() -> None:
         monitor.reconnect_now()
         await until(monitor, lambda state: state.health.tolerance == 1)
         assert not monitor.state.nodes[first].is_stale
+
+
+@pytest.mark.slow
+async def test_absent_gateway_is_retried_before_its_backoff_ends_while_others_report(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(retry, "FIRST_BACKOFF_S", 3_600)
+    monkeypatch.setattr(retry, "MAX_BACKOFF_S", 3_600)
+    async with served() as (gateway, cluster):
+        await gateway.ports["node3"].close()
+        async with watching(gateway) as monitor:
+            await until(monitor, lambda state: any(observer.is_down for observer in state.observers.values()))
+            await cluster.apply(Stop("node3"))
+            await cluster.apply(Start("node3"))
+            await until(monitor, lambda state: "node3" in {observer.node for observer in state.observers.values()})

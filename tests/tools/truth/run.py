@@ -365,6 +365,8 @@ class Run:
         causes = CAUSES.get(self.kind, frozenset())
         if result.connections == LEADER_ONLY and self._first_leader not in self.affected and causes & LOST_CAUSES:
             causes |= {"unreachable"}  # only the leader reports that
+        if self.kind == "freeze" and self._end_s > self.start_s + RUN_S - NOTICED_S:
+            causes |= {"unreachable"}  # only its uptime after the freeze shows that its machine was not off
         if len(self.truth.led) > FLAPPING_ELECTIONS:
             causes |= {"flapping"}
         until_s = min(self._end_s, self.start_s + RUN_S)

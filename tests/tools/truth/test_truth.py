@@ -22,7 +22,7 @@ SCENARIOS: Final = {
     "gateway stops without its node": (Scenario("gateway_down", LEADER, 3, 25.0), ""),
     "follower restarts with an empty disk": (Scenario("empty_disk", FOLLOWER), "stopped"),
     "leader is frozen": (Scenario("freeze", LEADER, 3, 25.0), "frozen"),
-    "follower stays frozen": (Scenario("freeze", FOLLOWER, 4), "frozen"),
+    "follower stays frozen": (Scenario("freeze", FOLLOWER, 4), "unreachable"),
     "leader stays partitioned": (Scenario("partition", LEADER), "partitioned"),
     "follower is partitioned and comes back": (Scenario("partition", FOLLOWER, 5, 20.0), "partitioned"),
     "leader and a follower are split off": (Scenario("split", LEADER, 5, 30.0), "partitioned"),

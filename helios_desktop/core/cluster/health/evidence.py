@@ -21,12 +21,14 @@ class PeerContact(Struct, frozen=True, gc=False):
     is_lost:   None if the report proves nothing
     silent_ns: for how long messages were due and none arrived, when that was reported
     contact_ns: a message arrived at this time or later
+    is_failing: its requests end with errors, and do not just hang
     """
 
     is_lost: bool | None
     silent_ns: int
     contact_ns: int | None
     observation: Observation
+    is_failing: bool
 
 
 class Evidence:
@@ -89,6 +91,7 @@ class Evidence:
         if (
             observer.connection.is_catching_up
             or observer.is_refused
+            or observer.connection.attempt > 1  # also during the next attempt
             or report.stopped is not None
             or report.role is None
         ):
@@ -174,7 +177,7 @@ class Evidence:
     def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
         report, timeout_ns = observer.report, observer.capabilities.contact_timeout_ns
         contacts, role = report.contacts, report.role
-        if contacts is None or role is None or contacts.at_ns <= role.at_ns:
+        if contacts is None or role is None or contacts.at_ns < role.at_ns:
             return
         if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
             return
@@ -191,7 +194,7 @@ class Evidence:
                 is_lost = contact.is_failing or None
             elif not is_lost and (contact.contact_ns is None or contacts.at_ns - contact.quiet_ns > timeout_ns):
                 is_lost = None  # there was no message yet
-            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation)
+            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, contact.is_failing)
 
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the first attempt to reach this member, or any, has not ended or not begun.
@@ -209,6 +212,14 @@ class Evidence:
             len(observer.report.statuses) < _STATUSES_UNTIL_FOUND and not observer.report.timed_out
             for observer in observers
         )
+
+    def is_watched(self, node: str) -> bool:
+        """Return whether the monitor tries to reach the member's own server.
+
+        A server names its member only when it responds. So if enough have never done that, one of them is this one.
+        """
+        nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
+        return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
 
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster has no quorum without this many voters."""

@@ -1,6 +1,7 @@
 """Who is the leader? This is the only place that decides it."""
 
 from collections.abc import Mapping
+from typing import Final
 
 from msgspec import Struct
 
@@ -8,6 +9,9 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
+
+ELECTION_NS: Final = 10 * NS
+"""A follower notices by then that its leader is gone. In our runs, a Go follower took up to 8 s."""
 
 
 class Leadership(Struct, frozen=True, gc=False):
@@ -42,7 +46,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
         if not is_deposed and evidence.has_majority(node) is not False:
             return Leadership(True, node, voters[node].report.present_term)
         followers = {
-            other for other, observer in voters.items() if _term(observer) == term and _is_steady_follower(observer)
+            other for other, observer in voters.items() if _term(observer) == term and is_steady_follower(observer)
         }
         is_cut_off = evidence.has_majority(node, evidence.cut_off_ns) is False
         if not is_deposed and len(followers) + 1 >= evidence.quorum:
@@ -57,7 +61,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
         return named
     terms: dict[int, list[int]] = {}
     for node, observer in voters.items():
-        if node not in leaderless and _is_steady_follower(observer) and not observer.capabilities.names_leader:
+        if node not in leaderless and is_steady_follower(observer) and not observer.capabilities.names_leader:
             terms.setdefault(_term(observer), []).append(observer.report.reported_ns)
     for term, reported_ns in terms.items():
         # Without heartbeats, they would have become candidates.
@@ -140,6 +144,12 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
     last = next(reversed(evidence.state.leaderships), None)
     if last is None or last.term != term or last.leader in evidence.valid:
         return None
+    observer, rises = evidence.observers.get(last.leader), evidence.state.writes.rises
+    if observer is not None and observer.freshness.last_status_ns is not None:
+        # It may have ended together with its statuses, unless it has committed since, or is still followed much later.
+        due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
+        if reported_ns < due_ns + ELECTION_NS and all(rise.after_ns < due_ns for rise in rises):
+            return None
     return last.leader if _may_lead(last.leader, term, reported_ns, evidence) else None
 
 
@@ -170,8 +180,8 @@ def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
     return role.value is Role.CANDIDATE and role.at_ns > last.since_ns
 
 
-def _is_steady_follower(observer: ObserverState) -> bool:
+def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
     """Return whether the member has been a follower in one term for longer than an election timeout."""
     report = observer.report
     since_ns = max(known.at_ns for known in (report.role, report.term) if known is not None)
-    return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= NS
+    return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= timeout_ns

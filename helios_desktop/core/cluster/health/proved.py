@@ -39,9 +39,9 @@ def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], 
     ]
     verdict = WriteVerdict(text="The logs do not show whether writes work.")
     if any(outage.is_refused for outage in stops):
-        verdict = WriteVerdict(Writes.STOPPED, "Writes are refused.", is_refused=True)
+        verdict = WriteVerdict("refused", Writes.STOPPED, "Writes are refused.")
     elif stops and leadership.leader is None:
-        verdict = WriteVerdict(Writes.STOPPED, "Writes are stopped.")
+        verdict = WriteVerdict("no_leader", Writes.STOPPED, "Writes are stopped.")
     return leadership, members, verdict
 
 

@@ -1,7 +1,7 @@
 """How well the leader's requests to its followers work.
 
-The counters of a leader cover its whole life, and its percentiles the last hundred requests. Only the difference
-between two reports says something about the present. The "last" round trip of a Go node is that of its last vote.
+The counters of a leader cover its whole life, so only their difference between two reports says something about the
+present. Its times cover the last hundred requests (wire.md §9), so they cannot be combined with the counters.
 """
 
 import math
@@ -21,20 +21,26 @@ _ALWAYS_SLOW_MS: Final = 350.0
 """Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
 LASTS_NS: Final = 5 * NS // 2
 """How long round trips must be slow, or requests must work again, to count. Our choice, to ignore single spikes."""
-MIN_SLOW: Final = 3  # a single stall can raise the means of two successive intervals
+MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
+_MAX_DELAY_NS: Final = 10 * NS  # our choice: the time with a heartbeat of 200 ms, and no writes
 _MIN_LOSSY: Final = 4
 """Our choice: in a short cut, only the intervals at the two ends have both successful and failed requests."""
 
 
 class Interval(NamedTuple):
-    """The requests to one follower between two reports. `mean_ms` is 0 if none was answered."""
+    """The requests to one follower between two reports. `typical_ms` is 0 if none was answered."""
 
     since_ns: int
     at_ns: int
     answered: int
     failed: int
-    mean_ms: float
+    typical_ms: float
     is_slow: bool
+
+    @property
+    def delay_ns(self) -> int:
+        """How much later than the round trips `typical_ms` changes: the time for half of the hundred requests."""
+        return min(_MAX_DELAY_NS, 50 * (self.at_ns - self.since_ns) // max(1, self.answered))
 
 
 Links = Mapping[str, Sequence[Interval]]
@@ -63,9 +69,9 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
 
 def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
     answered = new.answered - old.answered
-    mean_ms = (new.answered * new.mean_ms - old.answered * old.mean_ms) / answered if answered else 0
-    is_slow = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS)) <= mean_ms < math.inf
-    return Interval(old.at_ns, new.at_ns, answered, new.failed - old.failed, mean_ms, is_slow)
+    typical_ms = new.typical_ms if answered else 0
+    is_slow = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS)) <= typical_ms < math.inf
+    return Interval(old.at_ns, new.at_ns, answered, new.failed - old.failed, typical_ms, is_slow)
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:

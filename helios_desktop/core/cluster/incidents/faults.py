@@ -98,7 +98,7 @@ def _candidates(spans: Sequence[Span]) -> Iterator[_Candidate]:
 
     def corrected(span: Span) -> Span:
         for other in later:
-            is_refuted = span.cause == RULES[other.cause].refutes and span.node == other.node and not span.is_past
+            is_refuted = span.cause in RULES[other.cause].refutes and span.node == other.node and not span.is_past
             if is_refuted and other.since_ns <= span.found_ns <= other.until_ns:
                 return replace(span, cause=other.cause, is_probable=True)
         return span

@@ -41,7 +41,7 @@ def update_incidents(
     incidents = [_continued(incident, tick) for incident in state.open_incidents]
     known = {span.key for incident in incidents for span in incident.spans if span.is_open}
     for span in (span for key, span in tick.spans.items() if key not in known):
-        _add_span(incidents, span, tick)
+        _add_span(incidents, _after_last_incident(span, incidents, tick), tick)
     # What happens to the whole cluster belongs to one incident only.
     current = _find_home(incidents, HEALTH, "", tick.now_ns)
     if current is not None:
@@ -49,7 +49,22 @@ def update_incidents(
     incidents = [_interpreted(incident, tick, is_current=index == current) for index, incident in enumerate(incidents)]
     still_open = tuple(incident for incident in incidents if not incident.is_closed)
     events = list(_changes(state.open_incidents, incidents, observation))
-    return replace(state, open_incidents=still_open, recent_findings=tick.remembered()), events
+    ends_ns = (incident.until_ns or 0 for incident in incidents if incident.subject.rstrip("+") == HEALTH)
+    resolved_ns = max([state.resolved_ns, *ends_ns])
+    return replace(state, open_incidents=still_open, resolved_ns=resolved_ns, recent_findings=tick.remembered()), events
+
+
+def _after_last_incident(span: Span, incidents: Sequence[Incident], tick: Tick) -> Span:
+    """Return a span that reaches back into a closed incident as beginning with the present trouble."""
+    resolved_ns = tick.facts.state.resolved_ns
+    if span.since_ns >= resolved_ns or RULES[span.cause].incident_topic != HEALTH:
+        return span
+    present = (*tick.spans.values(), *(other for incident in incidents for other in incident.spans))
+    since_ns = min(
+        (other.since_ns for other in present if other.node == span.node and other.since_ns >= resolved_ns),
+        default=resolved_ns,
+    )
+    return replace(span, since_ns=since_ns, until_ns=max(since_ns, span.until_ns))
 
 
 def _continued(incident: Incident, tick: Tick) -> Incident:
@@ -57,9 +72,11 @@ def _continued(incident: Incident, tick: Tick) -> Incident:
     if not (incident.spans and all(span.cause in RULES for span in incident.spans)):
         return replace(incident, is_closed=True)  # from the checkpoint of another version
     latest = {outage_key(outage): outage for outage in tick.facts.state.outages[-_MAX_OUTAGES:]}
+    by_start = {outage.began_ns[0]: outage for outage in latest.values()}
     has_outage = any(outage.ended_ns is None and outage_key(outage) in latest for outage in incident.outages)
-    # Restarts can prove an outage after its end.
-    incident = replace(incident, outages=tuple(latest.get(outage_key(outage), outage) for outage in incident.outages))
+    # After its end, restarts can prove an outage, and that it had begun earlier than was known.
+    outages = (latest.get(outage_key(old)) or by_start.get(old.began_ns[0], old) for old in incident.outages)
+    incident = replace(incident, outages=tuple(outages))
     if not (has_outage or any(span.is_open for span in incident.spans)):
         return replace(incident, is_closed=tick.now_ns - incident.active_ns >= CALM_NS)
     return replace(incident, active_ns=tick.now_ns, spans=tuple(map(tick.continued, incident.spans)))

@@ -1,16 +1,16 @@
 """What the rules about lost and restarted members have in common."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import takes_part
+from helios_desktop.core.cluster.rules.rule import is_back
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue
-from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
+from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, Span
+from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_desktop.core.model.timestamps import NS
 
 JUST_NOW_NS: Final = 3 * NS
@@ -70,37 +70,21 @@ def is_closed(observer: ObserverState) -> bool:
     )
 
 
-def is_silent(observer: ObserverState, now_ns: int) -> bool:
-    """Return whether a connection to the server is open, on which nothing arrives."""
-    if observer.connection.cause is Cause.NO_RESPONSE:
-        return True
-    if observer.capabilities.detects_freeze:
-        return False  # its source tests whether the machine accepts connections
-    if observer.connection.cause in (Cause.SILENT, Cause.TIMEOUT):
-        return True
-    waited_ns = now_ns - (observer.connection.since_ns or 0)
-    is_waiting = observer.connection.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
-    return is_waiting and now_ns - (observer.traffic.last_ns or 0) > SETTLED_NS
-
-
 def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
-    """Yield a finding, once, for each member that seemed stopped, but is back without a restart and had this cause.
+    """Yield a finding, once, for each member that was silent or seemed stopped, and is back without a restart.
 
     A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
     """
     recent = facts.state.recent_findings
-    for lost in recent:
-        if not (lost.is_lost and lost.cause == "stopped" and facts.now_ns - lost.last_ns < CALM_NS):
-            continue
+    for lost in (span for span in recent if span.is_lost and facts.now_ns - span.last_ns < CALM_NS):
         node, observer = lost.node, facts.evidence.valid.get(lost.node)
-        if observer is None or observer.report.started_ns is None or not takes_part(facts, node):
+        if observer is None or observer.report.started_ns is None or not is_back(facts, node):
             continue
         started, opened_ns = observer.report.started_ns, observer.connection.opened_ns or facts.now_ns
         # An uptime can be in whole seconds.
         has_run = started.at_ns >= max(opened_ns, lost.last_ns - NS) and started.value < lost.since_ns - NS
-        is_known = any(span.is_past and span.node == node and span.last_ns > lost.since_ns for span in recent)
-        # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
-        if has_run and not is_known and cause == ("frozen" if opened_ns <= lost.since_ns else "partitioned"):
+        others = [span for span in recent if span.node == node and span is not lost and span.last_ns > lost.since_ns]
+        if has_run and cause == _proved_cause(lost, observer, others):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} is back, and its process was not restarted.",
@@ -109,3 +93,16 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
                 until_ns=lost.last_ns,
                 is_probable=True,
             )
+
+
+def _proved_cause(lost: Span, observer: ObserverState, others: Sequence[Span]) -> str:
+    """Return why a member was lost whose process has kept running; "" if that is unknown, or `others` have said it."""
+    if any(span.is_past for span in others):
+        return ""
+    if lost.cause == "stopped":
+        # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
+        return "frozen" if (observer.connection.opened_ns or 0) <= lost.since_ns else "partitioned"
+    # The monitor itself gives up a silent connection, so here a new one shows nothing.
+    was_silent = lost.cause == "unreachable" and (observer.freshness.steady_ns or 0) > lost.since_ns
+    is_open = not (observer.capabilities.detects_freeze or any(span.is_lost for span in others))
+    return "frozen" if was_silent and is_open else ""

@@ -93,6 +93,11 @@ def takes_part(facts: Facts, node: str) -> bool:
     return facts.members[node].reachability is Reachability.REACHABLE
 
 
+def is_back(facts: Facts, node: str) -> bool:
+    """Return whether a member that was silent is no longer so, even if no leader's report confirms that."""
+    return takes_part(facts, node) or (node in facts.evidence.valid and not facts.members[node].is_lost)
+
+
 def is_measured(facts: Facts, node: str) -> bool:
     """Return whether the member takes part, and its metrics are current."""
     return takes_part(facts, node) and bool(facts.evidence.measurements(node))
@@ -127,7 +132,7 @@ class Rule:
     explains:   the causes that are only its symptoms if the same member has them at the same time. There is no cycle
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
-    refutes:    a cause that was wrong, if this rule finds its own afterwards for the same member and time
+    refutes:    the causes that were only guesses, if this rule finds its own afterwards for the same member and time
     can_see:    whether the present reports of a member would show it. Without that, its span does not end
     is_detail_of_one: its detail is about one member, so a finding about several has none
     mentions_writes: its headline already says what happens to writes
@@ -159,7 +164,7 @@ class Rule:
     explains: AbstractSet[str] = frozenset()
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()
-    refutes: str = ""
+    refutes: AbstractSet[str] = frozenset()
     can_see: Callable[[Facts, str], bool] = takes_part
     is_detail_of_one: bool = False
     mentions_writes: bool = False

@@ -20,6 +20,7 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_desktop.core.model.report import (
     KEPT_COUNTS,
+    Capabilities,
     Contact,
     ListedMember,
     MemberReport,
@@ -36,6 +37,8 @@ _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+_HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
+"""A peer that takes so long counts as lost."""
 
 
 def apply_status(
@@ -64,7 +67,9 @@ def apply_status(
     by_peer, is_first = latency_by_peer(status), report.status is None
     report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
     if by_peer:
-        report = apply_contacts(report, by_peer, observation, offset_ns)
+        # The Go gateway has no figures about a peer while the first request to it hangs.
+        unanswered = {peer.id: PeerLatency(peer.id, last_contact_unix=0) for peer in peers}
+        report = apply_contacts(report, unanswered | by_peer, observation, offset_ns)
     if status.peers is None:
         # An earlier list must not count as current: it would bring back a member that was removed since.
         itself = Sourced((ListedMember(status.node_id),), observation) if is_first else None
@@ -88,31 +93,46 @@ def apply_contacts(
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
     contacts, known = {}, {} if report.contacts is None else report.contacts.value
+    by_rpc = _latency_by_rpc(report.latency, observation.received_ns)
     for name, peer in peers.items():
-        last_s = peer.last_contact_unix
+        last_s, is_failing = peer.last_contact_unix, peer.reachable is False
         if last_s is None:
-            contacts[name] = Contact(is_failing=peer.reachable is False)
+            contacts[name] = Contact(is_failing=is_failing)
         elif last_s <= 0:
-            contacts[name] = Contact(quiet_ns=0)
+            contacts[name] = Contact(quiet_ns=0, is_failing=is_failing)
         else:
             last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
-            counts = _with_counts(known[name].counts if name in known else (), peer, observation.received_ns)
-            contacts[name] = Contact(last_ns, last_ns, counts=counts)
+            entries = peer.append_entries or (by_rpc[name].append_entries if name in by_rpc else None)
+            counts = _with_counts(known[name].counts if name in known else (), peer, entries, observation.received_ns)
+            contacts[name] = Contact(last_ns, last_ns, is_failing, counts)
     return replace(report, contacts=Sourced(contacts, observation))
 
 
-def _with_counts(known: tuple[RequestCounts, ...], peer: PeerLatency, now_ns: int) -> tuple[RequestCounts, ...]:
+def _with_counts(
+    known: tuple[RequestCounts, ...], peer: PeerLatency, entries: Stats | None, now_ns: int
+) -> tuple[RequestCounts, ...]:
     # The Go gateway counts errors only for all kinds of RPCs together (wire.md §3.5).
     stats = peer.aggregated
     if stats is None:
         return ()
-    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, stats.avg_value_ms, stats.min_value_ms)
+    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, _typical_ms(entries or stats), stats.min_value_ms)
     last = known[-1] if known else None
     if last is None or new.answered < last.answered or new.failed < last.failed:
         return (new,)
     if now_ns - last.at_ns < NS // 2:
         return known
     return (*known[1 - KEPT_COUNTS :], new) if now_ns - last.at_ns <= _RPC_LATENCY_VALID_NS else (new,)
+
+
+def _typical_ms(stats: Stats) -> float:
+    """Return how long the peer itself needs for a request.
+
+    Requests that hung while it was lost end up to a minute after its return, and can then be most of the samples.
+    Beside those, only the fastest shows how long new requests take.
+    """
+    if (stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms) >= _HUNG_MS:
+        return stats.min_value_ms
+    return stats.avg_value_ms if stats.p50_value_ms is None else stats.p50_value_ms
 
 
 def apply_state_change(report: MemberReport, change: StateChange, observation: Observation) -> MemberReport:
@@ -159,7 +179,7 @@ def _apply_go_parts(
     if by_peer:
         last = report.status
         is_mix = last is not None and latency is not None and latency.observation is last.observation
-        if is_mix or not _has_latency_by_rpc(latency, observation.received_ns):
+        if is_mix or not _latency_by_rpc(latency, observation.received_ns):
             latency = Sourced(Latency(peers=by_peer), observation)
     if status.uptime_stats is not None or status.uptime is not None:
         sessions = None if status.uptime_stats is None else status.uptime_stats.total_sessions
@@ -208,8 +228,8 @@ def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
     return by_peer
 
 
-def _has_latency_by_rpc(known: Sourced[Latency] | None, now_ns: int) -> bool:
-    """Return whether there is recent latency for each kind of RPC, which the mix in a status must not replace."""
+def _latency_by_rpc(known: Sourced[Latency] | None, now_ns: int) -> dict[str, PeerLatency]:
+    """Return the peers with recent latency for each kind of RPC, which is better than the mix in a status."""
     if known is None or now_ns - known.observation.received_ns > _RPC_LATENCY_VALID_NS:
-        return False
-    return any(peer.append_entries is not None for peer in (known.value.peers or {}).values())
+        return {}
+    return {name: peer for name, peer in (known.value.peers or {}).items() if peer.append_entries is not None}

@@ -48,5 +48,5 @@ RULE = Rule(
     graphs=("lag",),
     is_about_network=True,
     explains=SILENCE,
-    refutes="stopped",
+    refutes={"stopped"},
 )

@@ -1,7 +1,8 @@
 """Round trips between members take far longer than before, or writes wait for 0.5 s although no member is slow.
 
-Helios: they take 350 ms, or 250 ms and four times their best. etcd: both ends have twice measured 500 ms, or 150 ms and
-three times their best, which takes up to a minute. A link between two followers is only a note.
+Helios: half of the last `append_entries` took 350 ms, or 250 ms and four times their best; requests that hung during a
+loss do not count. etcd: both ends have twice measured 500 ms, or 150 ms and three times their best, which takes up to a
+minute. A link between two followers is only a note.
 """
 
 from collections.abc import Iterator
@@ -12,7 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.round_trips import MIN_SLOW, find_intervals, slow_intervals
-from helios_desktop.core.cluster.health.writes import BEYOND_DISTANCE_MS, is_behind, is_starved, slow_wait_s, waiting_s
+from helios_desktop.core.cluster.health.signs import BEYOND_DISTANCE_MS, is_behind, is_starved, slow_wait_s, waiting_s
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_round_trips, takes_part
@@ -47,12 +48,15 @@ def _slow_requests(facts: Facts, leader: str) -> Iterator[Finding]:
     links, bad = find_intervals(facts.evidence, leader, facts.members), {}
     for peer, intervals in links.items():
         if slow := slow_intervals(intervals):
-            ms, report = median(interval.mean_ms for interval in slow), facts.evidence.contacts(leader)[peer]
-            bad[peer] = _slow_link(leader, peer, ms, report.observation, slow[0].since_ns)
+            ms, report = median(interval.typical_ms for interval in slow), facts.evidence.contacts(leader)[peer]
+            since_ns = max(slow[0].since_ns - slow[0].delay_ns, intervals[0].since_ns)
+            bad[peer] = replace(
+                _slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=slow[-1].delay_ns
+            )
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {
-        peer: all(0 < last.mean_ms < good_ms for last in intervals[-MIN_SLOW:]) for peer, intervals in links.items()
+        peer: all(0 < last.typical_ms < good_ms for last in intervals[-MIN_SLOW:]) for peer, intervals in links.items()
     }
     return blame(facts, "slow_replication", bad, is_good)
 

@@ -1,31 +1,34 @@
-"""The process of a member exists, but does nothing. A machine that is cut off from everyone can look the same."""
+"""The process of a member exists, but does nothing: its machine accepts connections, or it continues with its uptime.
+
+Silence alone is not enough, since a machine that is off is just as silent. One that was cut off looks the same later.
+"""
 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.lost_members import in_hindsight, is_silent, loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
+from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, is_back
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.observation import Cause
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
         observer = facts.evidence.observers.get(member.id)
-        # A process that is starting does not respond either.
-        if observer is not None and is_silent(observer, facts.now_ns) and not _was_refused(facts, member.id):
+        if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(facts, member.id):
             yield loss(
                 member,
                 f"{member.id} does not refuse connections, but does not respond.",
                 is_probable=True,
-                clue=Clue(kind="frozen", message=observer.connection.changed if observer.connection.cause else None),
+                clue=Clue(kind="frozen", message=observer.connection.changed),
             )
     yield from in_hindsight(facts, "frozen")
 
 
-def _was_refused(facts: Facts, node: str) -> bool:
-    was_stopped = any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
-    return was_stopped and facts.evidence.capabilities.is_own_process
+def _is_starting(facts: Facts, node: str) -> bool:
+    """Return whether the member's process had ended. A new one does not respond at first."""
+    return any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
 
 
 RULE = Rule(
@@ -58,5 +61,6 @@ RULE = Rule(
         ),
     ),
     explains=SILENCE,
-    refutes="stopped",
+    refutes={"stopped", "unreachable"},
+    can_see=is_back,
 )

@@ -5,7 +5,7 @@ Up to 500 ms that all members share do not count, and neither does a delay while
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.health.writes import is_starved
+from helios_desktop.core.cluster.health.signs import is_starved
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns

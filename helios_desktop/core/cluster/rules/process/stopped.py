@@ -3,22 +3,23 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.health.reachability import refusing_majority
+from helios_desktop.core.cluster.health.reachability_cases import refusing_majority
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import (
     JUST_NOW_NS,
     SETTLED_NS,
     changes,
     is_closed,
-    is_silent,
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, is_back
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.observation import RECEIVING, Phase
+from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
+
+_SILENT: Final = frozenset({Cause.NO_RESPONSE, Cause.SILENT, Cause.TIMEOUT})
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -82,9 +83,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
     """Return whether the next attempt to connect is under way, so that the last result still counts."""
-    is_connecting = observer.connection.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(
-        observer, facts.now_ns
-    )
+    connection = observer.connection
+    is_connecting = connection.phase not in {*RECEIVING, Phase.BACKOFF} and connection.cause not in _SILENT
     return is_connecting and facts.recent(node, "stopped") is not None
 
 
@@ -141,4 +141,5 @@ RULE = Rule(
         _FIND_KILL,
     ),
     explains=SILENCE,
+    can_see=is_back,
 )

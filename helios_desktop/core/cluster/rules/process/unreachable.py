@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_back
 from helios_desktop.core.model.health import Finding
 
 
@@ -37,4 +37,5 @@ RULE = Rule(
             ON_HOST + "journalctl {period}",
         ),
     ),
+    can_see=is_back,
 )

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.writes import HICCUP_MS, STARVED_MS, is_starved
+from helios_desktop.core.cluster.health.signs import HICCUP_MS, STARVED_MS, is_starved
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns

@@ -33,6 +33,7 @@ _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * _MINUTE_NS: 30 * _MINUTE_NS, 
 _MAX_FORECAST_NS: Final = 60 * _DAY_NS  # our choice: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
 """Below this share, a database is no longer nearly full. Our choice: below `NEARLY_FULL`, to prevent flapping."""
+_URGENT_NS: Final = 15 * NS  # our choice: by then, a database that is filled at once has its alarm
 _URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
 _CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
@@ -250,12 +251,20 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
         is_probable=content is not None and content.cause == rule and content.is_probable,
         detail=f"{sizes} on {node}",
         value=percent,
-        severity=Severity.CRITICAL if percent >= _URGENT_PERCENT else None,
+        severity=Severity.CRITICAL if _is_urgent(facts, report) else None,
         clues=(
             Clue(kind=rule, text=text, message=report.measured, value=percent),
             *content_clues(rule, content, report),
         ),
     )
+
+
+def _is_urgent(facts: Facts, report: MemberReport) -> bool:
+    """Return whether the database has stayed almost full. One that is filled at once has the alert of its alarm."""
+    latest = report.measurements[-1]
+    earlier = [usage.size_bytes for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS] or [0]
+    percent = round(100 * min(earlier[-1] or 0, latest.size_bytes or 0) / (latest.quota_bytes or 1))
+    return percent >= _URGENT_PERCENT and not find_alarm(facts, "no_space")
 
 
 def remedies(*last: Step) -> dict[str, Variant]:

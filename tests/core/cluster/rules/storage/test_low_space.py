@@ -27,8 +27,17 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
 def test_database_that_gets_full_has_not_recovered() -> None:
     cluster = PolledCluster(1)
     cluster.change("a", size=QUOTA - 1_000)
-    cluster.run(4)
+    cluster.run(22)
     assert cluster.incidents[0].severity is Severity.CRITICAL
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))
     cluster.run(20)
     assert cluster.story == [("low_space", "", False), ("no_space", "", False)]
+
+
+def test_database_that_is_filled_at_once_has_one_critical_incident() -> None:
+    cluster = PolledCluster(1)
+    cluster.change("a", size=QUOTA - 1_000)
+    cluster.run(8)
+    cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))
+    cluster.run(30)
+    assert [incident.cause for incident in cluster.incidents if incident.severity is Severity.CRITICAL] == ["no_space"]

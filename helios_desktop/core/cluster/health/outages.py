@@ -1,0 +1,284 @@
+"""When were writes applied, and for how long were they not? This is the only place that measures an outage."""
+
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.lateness import has_slept
+from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
+from helios_desktop.core.cluster.health.signs import (
+    BLOCKED_NS,
+    JITTER_NS,
+    MIN_BACKLOG,
+    STOPPED_NS,
+    WARM_UP_NS,
+    statuses_of,
+)
+from helios_desktop.core.cluster.health.writes import KEPT_RISES, WriteVerdict
+from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, WriteHistory
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.timestamps import NS
+
+_BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
+_SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
+_MAX_UNSEEN_NS: Final = 60 * NS
+"""If the writes before and after an election are further apart, they do not measure it. Our choice."""
+_STARTUP_NS: Final = 15 * NS  # our choice: a new process opens its data and takes part in an election within this time
+
+
+def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
+    """Apply the observer's new status."""
+    known, statuses = observer.report.status, observer.report.statuses
+    progress = None if known is None else known.value.progress
+    if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
+        return history
+    status, highest = known.value, Sourced(progress, known.observation)
+    before = statuses[-2] if len(statuses) > 1 else None
+    if (
+        history.highest is None
+        or before is None
+        or observer.connection.is_catching_up
+        or observer.freshness.steady_ns == known.at_ns
+    ):
+        return replace(history, highest=highest, since_ns=known.at_ns)  # it is unknown when these were written
+    rises = history.rises
+    # What a candidate reports was committed before its term.
+    term = rises[-1].term if rises and status.has_leader is False else status.term or 0
+    # That a member was behind does not show that the others wrote nothing.
+    is_behind = (before.progress or 0) < history.highest.value
+    after_ns = min(before.after_ns, history.highest.at_ns) if is_behind else before.after_ns
+    rise = Rise(term, after_ns, status.at_ns, progress)
+    is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
+    if is_same_poll and rises[-1].term == rise.term:
+        return replace(history, highest=highest)
+    return replace(history, highest=highest, rises=(*rises[1 - KEPT_RISES :], rise))
+
+
+def update_outages(
+    evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
+) -> tuple[Outage, ...]:
+    """Begin, extend or end an outage.
+
+    `is_elected`: an election has just ended, so there was an outage, however short.
+    """
+    outages = _with_restarts(evidence, _after_blindness(evidence))
+    is_local = verdict.name == "blocked_here"
+    is_down = verdict.writes is Writes.STOPPED or is_local or leadership.exists is False
+    new_term = _find_election(evidence, leadership, is_elected=is_elected)
+    is_leaderless = bool(new_term) or (
+        is_down and not leadership.exists and any(map(evidence.has_no_leader, evidence.valid))
+    )
+    if outages and outages[-1].ended_ns is None:
+        outages, outage = outages[:-1], outages[-1]
+    elif is_down or new_term:
+        outage = _begin_outage(evidence, new_term, is_leaderless=is_leaderless)
+    else:
+        return outages
+    outage = replace(outage, is_leaderless=outage.is_leaderless or is_leaderless)
+    if is_down:
+        statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
+        lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
+        if leadership.exists is False:
+            lasted_ns = max(lasted_ns, _leaderless_until_ns(evidence))
+        outage = replace(outage, lasted_ns=lasted_ns, is_proved=not is_local)
+        if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(STOPPED_NS) and not outage.is_leaderless:
+            outage = replace(outage, had_leader=True)
+        outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
+        if leadership.leader and _has_backlog(evidence, leadership.leader):
+            outage = replace(outage, is_unapplied=True)
+    elif not _is_crawling(outage, evidence):
+        outage = _end_outage(outage, evidence, leadership, verdict)
+    return (*outages[1 - MAX_SPANS :], outage)
+
+
+def _find_election(evidence: Evidence, leadership: Leadership, *, is_elected: bool) -> int:
+    """Return the term of an election that has ended, and is in no outage yet; 0 if there is none.
+
+    Commits in a new term show one even if no member names its leader.
+    """
+    state, rises = evidence.state, evidence.state.writes.rises
+    if is_elected:
+        term = leadership.term or (state.term or 0) + 1
+    elif leadership.leader is None and rises and rises[0].term < rises[-1].term:
+        term = rises[-1].term
+    else:
+        return 0
+    before = [rise for rise in rises if rise.term < term]
+    if len(before) < len(rises) and state.outages and (state.outages[-1].ended_ns or 0) >= rises[len(before)].at_ns:
+        return 0
+    return term if is_elected or rises[len(before)].at_ns - before[-1].at_ns <= _MAX_UNSEEN_NS else 0
+
+
+def _is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
+    """Return whether writes came so often until the last of these that a status without one shows an outage."""
+    last, gap_ns = rises[-4:], evidence.paced(_BUSY_GAP_NS)
+    late_ns = max(gap_ns, _BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
+    if len(last) < 4 or any(after.at_ns - before.at_ns > late_ns for before, after in pairwise(last)):
+        return False
+    return last[-1].at_ns - last[0].at_ns <= gap_ns * (last[-1].progress - last[0].progress)
+
+
+def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
+    """Return the outages, with the last one ended if writes were applied while the monitor saw no member."""
+    state, outages = evidence.state, evidence.state.outages
+    if outages and outages[-1].ended_ns is None and state.blind_spans:
+        seen_ns = state.blind_spans[-1].until_ns or 0
+        if outages[-1].began_ns[1] < seen_ns == state.writes.since_ns and not outages[-1].is_refused:
+            return (*outages[:-1], replace(outages[-1], ended_ns=seen_ns))
+    return outages
+
+
+def _with_restarts(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
+    """Apply what restarts prove: that the missing members had no quorum, or that all were down while none responded."""
+    state, last = evidence.state, next(reversed(outages), None)
+    if not state.changes or (last is not None and last.ended_ns is None):
+        return outages
+    if last is not None and not last.is_proved and (starts := _starts_ns(evidence, last.began_ns[1], last.lasted_ns)):
+        observed = {node for node in evidence.voters if evidence.is_running(node, last.began_ns[1])}
+        if evidence.lacks_quorum_without(len(observed | starts.keys())):
+            return (*outages[:-1], replace(last, is_proved=True))
+    down = _find_downtime(evidence)
+    if down is None:
+        return outages
+    if last is None or (last.ended_ns or 0) < down.began_ns[0]:
+        return (*outages, down)
+    if not last.began_ns[0] <= down.began_ns[1] < last.began_ns[1]:
+        return outages
+    # The election after the restarts was seen, and began earlier than was known.
+    lasted_ns = last.lasted_ns if last.is_proved and last.shortest_ns else down.lasted_ns
+    began_ns = (last.began_ns[0], down.began_ns[1])
+    return (*outages[:-1], replace(last, began_ns=began_ns, lasted_ns=lasted_ns, is_proved=True, is_begin_seen=True))
+
+
+def _find_downtime(evidence: Evidence) -> Outage | None:
+    """Return the last time without any status as an outage, if too many voters started at its end for a quorum."""
+    blind = next(reversed(evidence.state.blind_spans), None)
+    if blind is None or not blind.until_ns or has_slept(evidence.state, blind.since_ns):
+        return None
+    starts = _starts_ns(evidence, blind.since_ns, blind.until_ns)
+    if not (starts and evidence.lacks_quorum_without(len(starts))):
+        return None
+    margin_ns = evidence.capabilities.status_period_ns + JITTER_NS
+    lasted_ns = min(blind.until_ns, *starts.values()) - NS  # an uptime has whole seconds
+    return Outage((blind.since_ns - margin_ns, blind.since_ns + margin_ns), lasted_ns)
+
+
+def _starts_ns(evidence: Evidence, since_ns: int, until_ns: int) -> dict[str, int]:
+    """Return the start of each voter whose old process was last seen before a period, and that started at its end."""
+    found = {}
+    for change in evidence.state.changes:
+        started = evidence.observers[change.node].report.started_ns if change.node in evidence.observers else None
+        was_gone = change.kind == "restarted" and change.after_ns <= since_ns + evidence.paced(BLOCKED_NS)
+        if was_gone and started and max(since_ns, until_ns - _STARTUP_NS) <= started.value <= change.at_ns:
+            found[change.node] = started.value
+    return {node: at_ns for node, at_ns in found.items() if node in evidence.voters}
+
+
+def _leaderless_until_ns(evidence: Evidence) -> int:
+    """Return until when statuses show that too few members were left for a leader. Older ones do not matter."""
+    stopped = {node for node, observer in evidence.observers.items() if is_reported_stopped(observer)} & evidence.voters
+    statuses = filter(None, map(evidence.status, evidence.voters - stopped))
+    times_ns = sorted((status.after_ns for status in statuses if status.has_leader is False), reverse=True)
+    return next(
+        (at_ns for count, at_ns in enumerate(times_ns, len(stopped) + 1) if evidence.lacks_quorum_without(count)), 0
+    )
+
+
+def _has_backlog(evidence: Evidence, node: str) -> bool:
+    status = evidence.status(node)
+    return status is not None and status.unapplied >= MIN_BACKLOG
+
+
+def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
+    """Return whether no member has applied more than the entry that blocked it, while many others still wait."""
+
+    def crawls(node: str) -> bool:
+        statuses = statuses_of(evidence, node)
+        before = [status.applied_index or 0 for status in statuses if status.after_ns <= outage.lasted_ns]
+        return _has_backlog(evidence, node) and bool(before) and (statuses[-1].applied_index or 0) <= before[-1] + 1
+
+    return outage.is_unapplied and all(map(crawls, evidence.valid))
+
+
+def _has_missed_writes(evidence: Evidence, since_ns: int) -> bool:
+    """Return whether writes were applied since then at an unknown time, such as while the monitor slept."""
+    return evidence.state.writes.since_ns > since_ns
+
+
+def _begin_outage(evidence: Evidence, new_term: int, *, is_leaderless: bool) -> Outage:
+    """Return an outage that begins at the last proof that writes worked, or at the last write of a busy cluster."""
+    state, now_ns = evidence.state, evidence.now_ns
+    ends_ns = (*(outage.ended_ns for outage in state.outages[-1:]), *(span.until_ns for span in state.blind_spans[-1:]))
+    watched_ns = max(filter(None, ends_ns), default=0)
+    rises = [rise for rise in state.writes.rises if not 0 < new_term <= rise.term]
+    after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
+    if _is_busy(evidence, rises):
+        # A majority still responds while writes are stalled, so that proves nothing then.
+        worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(BLOCKED_NS)
+        is_last = rises[-1].at_ns >= watched_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
+        if worked_ns - rises[-1].at_ns <= evidence.paced(BLOCKED_NS) and is_last:
+            return Outage((min(after_ns, rises[-1].at_ns), rises[-1].at_ns), rises[-1].at_ns)
+    # A monitor that has just connected cannot know whether writes were stalled already.
+    is_new = evidence.capabilities.reports_measurements and now_ns - state.writes.since_ns < evidence.paced(WARM_UP_NS)
+    # An election that is already over can have been at any time in which the monitor saw nothing.
+    is_unseen = bool(new_term) and any((span.until_ns or 0) > after_ns for span in state.blind_spans[-1:])
+    is_begin_seen = bool(after_ns) and (bool(rises) or not is_new) and not is_unseen
+    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
+
+
+def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict) -> Outage:
+    rises = evidence.state.writes.rises
+    was_busy = any(rise.at_ns == outage.began_ns[1] < evidence.now_ns for rise in rises)
+    # Not one in the poll that still showed the outage: a full database accepts deletions.
+    after_ns = max(outage.lasted_ns + evidence.capabilities.status_period_ns // 4, outage.began_ns[1])
+    rise = next((rise for rise in rises if rise.at_ns > after_ns), None)
+    if rise is not None and leadership.exists is not False:
+        is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
+        # A status that follows the last write by less than the usual gap shows no pause.
+        is_pause = rise.after_ns - outage.began_ns[1] >= min(_BUSY_GAP_NS, evidence.capabilities.status_period_ns // 2)
+        is_shown = is_first and is_pause and (outage.shortest_ns or _shows_pause_of_all(evidence, rise))
+        lasted_ns = max(outage.lasted_ns, rise.after_ns if is_shown else 0)
+        return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
+    # The last status of a dead leader counts as valid again during each attempt to connect to it.
+    own = evidence.valid.get(leadership.leader or "")
+    is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < evidence.now_ns
+    can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked and not is_outdated
+    has_committed = len(rises) > 1 and rises[0].term < rises[-1].term == evidence.state.term
+    is_elected = can_lead or (has_committed and rises[-1].at_ns >= outage.began_ns[0] and not outage.shortest_ns)
+    if verdict.writes is Writes.IDLE or (is_elected and outage.is_leaderless and not was_busy):
+        return replace(outage, ended_ns=evidence.now_ns)
+    return outage
+
+
+def _shows_pause_of_all(evidence: Evidence, rise: Rise) -> bool:
+    """Return whether no member wrote before this rise. A minority that was cut off would have much to catch up on."""
+    lost = {node for node, member in evidence.state.health.members.items() if member.is_lost}
+    if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid.keys()))):
+        return True
+    earlier = [other.progress for other in evidence.state.writes.rises if other.at_ns <= rise.at_ns]
+    *usual, last = (after - before for before, after in pairwise(earlier))
+    return last <= max(usual, default=0) + 1
+
+
+def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
+    """Remember until when the leader is proved to have had a majority."""
+    status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
+    if status is None:
+        return history
+    contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]
+    times_ns = sorted([status.after_ns, *contact_ns], reverse=True)
+    led_ns = times_ns[evidence.quorum - 1] if len(times_ns) >= evidence.quorum else 0
+    return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history
+
+
+def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: int) -> WriteHistory:
+    """Remember since when writes have been slow, at least now and then."""
+    if verdict.writes is Writes.SLOW:
+        return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)
+    is_over = history.slow_ns and now_ns - history.slow_ns > _SLOWNESS_KEPT_NS
+    return replace(history, slowed_ns=0, slow_ns=0) if is_over else history

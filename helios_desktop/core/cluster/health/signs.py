@@ -1,0 +1,212 @@
+"""The signs that one member gives about writes: whether it is blocked, behind, starved, or keeps writes waiting."""
+
+from collections.abc import Sequence
+from itertools import pairwise, takewhile
+from statistics import fmean, median_low
+from typing import Final
+
+from helios_desktop.core.cluster.health.evidence import MEASUREMENT_VALID_NS, Evidence
+from helios_desktop.core.cluster.health.leader import is_reported_stopped
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.report import Measurement, MemberStatus, Role
+from helios_desktop.core.model.timestamps import NS
+
+JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
+BLOCKED_NS: Final = 2 * NS
+"""A member without a leader or without progress for this long is blocked. Our choice, fitted to runs with faults."""
+STOPPED_NS: Final = 3 * NS  # our choice, fitted to runs with faults on etcd 3.5 and 3.6
+WARM_UP_NS: Final = 6 * NS
+"""Within this time, a member that has metrics has reported them twice. Our choice: three periods of 2 s."""
+REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTimeout`), plus a margin
+MIN_BACKLOG: Final = 5
+"""Fewer entries are only in flight. Our choice, fitted to runs with faults."""
+MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
+_IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
+_SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
+BEYOND_DISTANCE_MS: Final = 500
+"""No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
+SLOW_SYNC_MS: Final = 250.0  # our choice for the mean WAL sync, fitted to runs with slow disks
+HICCUP_MS: Final = 2_000  # our choice: cloud disks stall for a second on any ordinary day
+STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU time responded in 0.2 to 0.6 s
+
+
+def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
+    """Return the member's last statuses, oldest first; none unless the latest is valid."""
+    return evidence.valid[node].report.statuses if evidence.status(node) is not None else ()
+
+
+def _standing(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
+    """Return the last statuses in which a field has its present value, newest first."""
+    return list(takewhile(lambda status: getattr(status, field) == getattr(statuses[-1], field), reversed(statuses)))
+
+
+def _span_ns(statuses: Sequence[MemberStatus]) -> int:
+    return abs(statuses[0].at_ns - statuses[-1].at_ns) + JITTER_NS if statuses else 0
+
+
+def _was_late(evidence: Evidence) -> bool:
+    """Return whether the monitor was late while it measured the last delays and timeouts."""
+    return evidence.now_ns - evidence.state.late_ns <= evidence.paced(WARM_UP_NS)
+
+
+def _stood_ns(evidence: Evidence, standing: Sequence[MemberStatus]) -> int:
+    """Return for how long a value has stood. A late monitor can have read the newest status long after it was sent."""
+    return standing[0].after_ns - standing[-1].at_ns if standing and _was_late(evidence) else _span_ns(standing)
+
+
+def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
+    applied = (statuses[-1].applied_index or 0) - (statuses[0].applied_index or 0) if statuses else 0
+    return applied * NS / max(NS, _span_ns(statuses))
+
+
+def is_behind(evidence: Evidence, node: str) -> bool:
+    """Return whether committed entries wait to be applied: 0.15 s of work in three statuses, or one for a second."""
+    last = statuses_of(evidence, node)[-3:]
+    if len(last) < 3:
+        return False
+    has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(last))
+    work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # so that it does not flicker
+    backlog = max(MIN_BACKLOG, work_s * _applied_per_s(last))
+    return last[-1].applied_index is not None and (has_waited or all(status.unapplied >= backlog for status in last))
+
+
+def is_starved(evidence: Evidence, node: str) -> bool:
+    """Return whether a member's status and metrics are both slow. A slow disk or an overload delays only one of them.
+
+    A delay that all members share can be that of the monitor's link, as far as distance can explain it.
+    """
+    delays_ms = _delays_ms(evidence, node)
+    if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
+        return False
+    others = [max(found) for other in evidence.valid if other != node and (found := _delays_ms(evidence, other))]
+    return min(delays_ms) >= STARVED_MS + min([BEYOND_DISTANCE_MS, *others])
+
+
+def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
+    """Return how late a member's last statuses and last metrics typically were; None if there are too few."""
+    # More than half of the statuses must be late, because every second one competes with a request for metrics.
+    statuses = [status.delay_ms for status in statuses_of(evidence, node)[-6:] if status.delay_ms is not None]
+    measurements = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
+    return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
+
+
+def lately(evidence: Evidence, node: str) -> list[Measurement]:
+    """Return the measurements of the time in which a write succeeds or fails, and the metrics show that."""
+    since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
+    return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
+
+
+def has_slow_syncs(evidence: Evidence, node: str) -> bool:
+    """Return whether a member's last syncs took so long that each write waits, and longer than a hiccup in total."""
+    synced = (measurement for measurement in reversed(lately(evidence, node)) if measurement.syncs)
+    slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
+    return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
+
+
+def piles_up(evidence: Evidence, node: str) -> bool:
+    """Return whether the writes of a member's clients that wait need over a second, and do not get fewer."""
+    pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
+    backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
+    return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
+
+
+def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
+    """Return how long writes wait on average (Little's law); 0 unless several waited three times in a row."""
+    counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
+    totals = [
+        sum(at_once)
+        for at_once in zip(*(member_counts for member_counts in counts if len(member_counts) == 3), strict=True)
+    ]
+    per_s = max((_applied_per_s(statuses_of(evidence, node)) for node in nodes), default=0)
+    # A periodic client can be in step with the polls, so that each of them finds its write in flight.
+    do_wait = totals and min(totals) >= MIN_WAITING and median_low(totals) > len(nodes)
+    return fmean(totals) / per_s if do_wait and per_s else 0
+
+
+def slow_wait_s(evidence: Evidence) -> float:
+    """Return the wait from which writes are slow. A write through a follower needs two usual round trips anyway."""
+    known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
+    # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
+    history = evidence.state.writes
+    was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
+    delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
+    usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
+    return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
+
+
+def twice(evidence: Evidence, node: str, field: str) -> bool:
+    """Return whether a field is above 0 in both of the member's last two measurements."""
+    last = evidence.measurements(node)[-2:]
+    return len(last) == 2 and all(getattr(measurement, field) for measurement in last)
+
+
+def keeps_failing(evidence: Evidence, node: str) -> bool:
+    """Return whether writes wait and fail, and not only the last ones from before a repair.
+
+    etcd also counts a write as failed if its client cancels it, however soon.
+    """
+    if not twice(evidence, node, "failed"):
+        return False
+    before, last = (measurement.pending for measurement in evidence.measurements(node)[-2:])
+    in_flight = max(1, _IN_FLIGHT_S * _applied_per_s(statuses_of(evidence, node)))
+    return min(before, last) > in_flight and last >= before - 1  # one fewer can be chance
+
+
+def why_blocked(evidence: Evidence, node: str) -> str:
+    """Return why the member can apply no write, as a phrase; "" if nothing shows that."""
+    observer, statuses = evidence.observers[node], statuses_of(evidence, node)
+    blocked_ns = evidence.paced(BLOCKED_NS)
+    if is_reported_stopped(observer):
+        return "is stopped"
+    measurements = evidence.measurements(node)
+    if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
+        return "" if _was_late(evidence) and not twice(evidence, node, "pending") else "does not answer requests"
+    if evidence.has_no_leader(node):
+        # Waiting is only useful if the end of a normal election would be reported meanwhile.
+        can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
+        since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
+        return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
+    if _votes_in_vain(evidence, statuses):
+        return "has no leader"
+    if is_stuck_leader(evidence, node):
+        return "commits nothing, although writes are pending"
+    standing = _standing(statuses, "applied_index")
+    if _stood_ns(evidence, standing) < blocked_ns:
+        return ""
+    if (standing[0].unapplied and standing[1].unapplied) or twice(evidence, node, "pending"):
+        return "applies nothing, although writes are pending"
+    if standing[0].role is Role.LEADER:
+        return "has no majority" if evidence.has_majority(node) is False else ""
+    leader = standing[0].leader or ""
+    contact = evidence.contacts(node).get(leader)
+    return "gets nothing from its leader" if (contact and contact.is_lost) or evidence.has_no_leader(leader) else ""
+
+
+def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
+    """Return whether a follower that names no leader has followed a candidate into two terms, without a commit."""
+    last = _standing(statuses[-3:], "commit_index")
+    if len({status.term for status in last if status.role is Role.FOLLOWER and status.leader is None}) < 3:
+        return False
+    others = filter(None, map(evidence.status, evidence.valid))
+    return any(other.role is Role.CANDIDATE and (other.term or 0) >= (last[0].term or 0) for other in others)
+
+
+def is_stuck_leader(evidence: Evidence, node: str) -> bool:
+    """Return whether the member leads, and its commit index stands although it has entries to commit."""
+    standing = _standing(statuses_of(evidence, node), "commit_index")
+    if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
+        return False
+    commit_index = standing[0].commit_index
+    # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
+    # with the old commit index (wire.md §9).
+    if standing[0].log_end is not None and standing[0].log_end < commit_index:
+        return True
+    waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
+    return _stood_ns(evidence, standing if twice(evidence, node, "pending") else waiting) >= evidence.paced(STOPPED_NS)
+
+
+def has_waiting(evidence: Evidence, node: str) -> bool:
+    """Return whether the member has entries to apply, or its clients' writes wait or fail."""
+    measurements, last = evidence.measurements(node), statuses_of(evidence, node)[-2:]
+    is_waiting = len(last) == 2 and all(status.unapplied for status in last)
+    return is_waiting or (bool(measurements) and bool(measurements[-1].pending or measurements[-1].failed))
