@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
-from helios_desktop.core.alerts.urgency import find_urgency, may_continue
+from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
 from helios_desktop.core.cluster.headline import tunnel_doubt
 from helios_desktop.core.cluster.health.lateness import lateness_doubt, news_since_ns
 from helios_desktop.core.cluster.rules.catalog import RULES
@@ -23,6 +23,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -99,11 +100,12 @@ def _is_out(state: ClusterState, node: str) -> bool:
 
 def _open_incidents(state: ClusterState) -> Iterator[Condition]:
     health = state.health
-    # After an incident's sentence, "No writes for 14 s" would read like an outage.
-    writes_text = "The cluster has a leader, and seems idle." if health.writes is Writes.IDLE else health.writes_text
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue
+        # After an incident's sentence, "No writes for 14 s" would read like an outage.
+        idle_text = "The cluster has a leader." if incident.outages else "The cluster has a leader, and seems idle."
+        writes_text = idle_text if health.writes is Writes.IDLE else health.writes_text
         rule = RULES.get(incident.cause)
         is_said = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
             health.writes is Writes.STOPPED and incident.worst_outage and incident.outages[-1].ended_ns is None
@@ -111,6 +113,8 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         is_complete = health.writes is Writes.WORKING or is_said
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
         severity, due, named = find_urgency(incident, news_since_ns(state))
+        if any(trouble.name == PAST_OUTAGE for trouble in due) and not incident.worst_outage and incident.outage:
+            text += f" {as_sentence(incident.outage.phrase)}" if incident.outage.ended_ns else ""
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
 
 

@@ -19,7 +19,7 @@ _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"
 _NETWORK: Final = "network"
-_PAST_OUTAGE: Final = "past outage"
+PAST_OUTAGE: Final = "past outage"
 
 
 class Urgency(NamedTuple):
@@ -55,9 +55,7 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
             severity, due = max(severity, _severity(spans)), due | {trouble}
         named |= {trouble}
     if missed := _unannounced_outages(incident):
-        return Urgency(
-            Severity.CRITICAL, due | {Trouble(_PAST_OUTAGE, missed)}, named | {Trouble(_PAST_OUTAGE, missed)}
-        )
+        return Urgency(Severity.CRITICAL, due | {Trouble(PAST_OUTAGE, missed)}, named | {Trouble(PAST_OUTAGE, missed)})
     return Urgency(severity, due, named)
 
 

@@ -126,10 +126,12 @@ def store(state: ClusterState) -> bytes:
 
 
 def restore(stored: bytes) -> ClusterState:
-    """Return the state that this version or 0.2.0 has stored. Raises `CheckpointError`."""
+    """Return the state that this version or an earlier one has stored. Raises `CheckpointError`."""
     try:
         decoded = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES))
         _upgrade_from_0_2_0(decoded)
+        if isinstance(decoded, dict):
+            decoded.setdefault("resolved_ns", 0)  # it is new in 0.4.0
         read = _decoder.decode(_encode(decoded))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
         observers = {name: _restore_memory(observer) for name, observer in read.observers.items()}

@@ -198,6 +198,11 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.commit_index if self.revision is None else self.revision
 
     @property
+    def uncommitted(self) -> int:
+        """How many entries of its log are not committed yet; 0 if that is unknown."""
+        return 0 if self.commit_index is None else max(0, (self.log_end or 0) - self.commit_index)
+
+    @property
     def unapplied(self) -> int:
         """How many committed entries are not applied yet; 0 if that is unknown."""
         if self.commit_index is None or self.applied_index is None:

@@ -186,6 +186,9 @@ class Evidence:
             if observer.capabilities.reports_latency or report.term is None:
                 return  # a follower sends no RPCs, and only repeats what it measured in another role
             since_ns = max(since_ns, report.term.at_ns)
+        # A Helios candidate asks each peer only once per term, so a response in its present term is the last one due.
+        is_asking = role.value is Role.CANDIDATE and observer.capabilities.reports_latency
+        asked_ns = report.term.at_ns - observer.valid_ns if is_asking and report.term is not None else None
         for peer, contact in contacts.value.items():
             # No messages were due before both had their roles.
             silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
@@ -194,6 +197,8 @@ class Evidence:
                 is_lost = contact.is_failing or None
             elif not is_lost and (contact.contact_ns is None or contacts.at_ns - contact.quiet_ns > timeout_ns):
                 is_lost = None  # there was no message yet
+            elif is_lost and asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing:
+                is_lost = None
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, contact.is_failing)
 
     def is_connecting(self, node: str | None = None) -> bool:

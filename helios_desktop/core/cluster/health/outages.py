@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
-from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
+from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_reported_stopped, is_steady_follower
 from helios_desktop.core.cluster.health.signs import (
     BLOCKED_NS,
     JITTER_NS,
@@ -85,7 +85,9 @@ def update_outages(
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
         if leadership.exists is False:
             lasted_ns = max(lasted_ns, _leaderless_until_ns(evidence))
-        outage = replace(outage, lasted_ns=lasted_ns, is_proved=not is_local)
+        # What is proved now holds for the whole outage only if the members that were missing wrote nothing meanwhile.
+        is_proved = not is_local and (outage.is_proved or _was_quiet(evidence, outage))
+        outage = replace(outage, lasted_ns=lasted_ns, is_proved=is_proved)
         if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(STOPPED_NS) and not outage.is_leaderless:
             outage = replace(outage, had_leader=True)
         outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
@@ -109,9 +111,13 @@ def _find_election(evidence: Evidence, leadership: Leadership, *, is_elected: bo
     else:
         return 0
     before = [rise for rise in rises if rise.term < term]
-    if len(before) < len(rises) and state.outages and (state.outages[-1].ended_ns or 0) >= rises[len(before)].at_ns:
+    ended_ns = (state.outages[-1].ended_ns or 0) if state.outages else 0
+    if len(before) < len(rises) and ended_ns >= rises[len(before)].at_ns:
         return 0
-    return term if is_elected or rises[len(before)].at_ns - before[-1].at_ns <= _MAX_UNSEEN_NS else 0
+    if before and before[-1].at_ns < ended_ns >= state.now_ns - evidence.capabilities.status_period_ns:
+        return 0  # it ended the outage that has just been measured
+    is_measured = is_elected or max(ended_ns, rises[len(before)].at_ns - _MAX_UNSEEN_NS) <= before[-1].at_ns
+    return term if is_measured else 0
 
 
 def _is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
@@ -121,6 +127,18 @@ def _is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
     if len(last) < 4 or any(after.at_ns - before.at_ns > late_ns for before, after in pairwise(last)):
         return False
     return last[-1].at_ns - last[0].at_ns <= gap_ns * (last[-1].progress - last[0].progress)
+
+
+def _is_last(evidence: Evidence, rise: Rise) -> bool:
+    """Return whether a status shows that no write followed. A pushed change of a role does not."""
+    gap_ns = _least_pause_ns(evidence)
+    statuses = (status for status in map(evidence.status, evidence.valid) if status and status.progress is not None)
+    return any(status.at_ns >= rise.at_ns + (0 if status.has_leader is False else gap_ns) for status in statuses)
+
+
+def _least_pause_ns(evidence: Evidence) -> int:
+    """Return how long after the last write of a busy cluster a status must come to show a pause."""
+    return min(_BUSY_GAP_NS, evidence.capabilities.status_period_ns // 2)
 
 
 def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
@@ -205,6 +223,13 @@ def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
     return outage.is_unapplied and all(map(crawls, evidence.valid))
 
 
+def _was_quiet(evidence: Evidence, outage: Outage) -> bool:
+    """Return whether no write has turned up since an outage began, and enough members report to know of any."""
+    history, since_ns = evidence.state.writes, outage.began_ns[1] + evidence.capabilities.status_period_ns
+    is_known = outage.shortest_ns <= _STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid))
+    return is_known and (history.highest is None or history.highest.at_ns <= since_ns)
+
+
 def _has_missed_writes(evidence: Evidence, since_ns: int) -> bool:
     """Return whether writes were applied since then at an unknown time, such as while the monitor slept."""
     return evidence.state.writes.since_ns > since_ns
@@ -217,11 +242,12 @@ def _begin_outage(evidence: Evidence, new_term: int, *, is_leaderless: bool) -> 
     watched_ns = max(filter(None, ends_ns), default=0)
     rises = [rise for rise in state.writes.rises if not 0 < new_term <= rise.term]
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
-    if _is_busy(evidence, rises):
+    after_ns = max([after_ns, *(outage.lasted_ns for outage in state.outages[-1:])])
+    if _is_busy(evidence, rises) and (new_term or _is_last(evidence, rises[-1])):
         # A majority still responds while writes are stalled, so that proves nothing then.
         worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(BLOCKED_NS)
-        is_last = rises[-1].at_ns >= watched_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
-        if worked_ns - rises[-1].at_ns <= evidence.paced(BLOCKED_NS) and is_last:
+        is_watched = rises[-1].at_ns >= watched_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
+        if worked_ns - rises[-1].at_ns <= evidence.paced(BLOCKED_NS) and is_watched:
             return Outage((min(after_ns, rises[-1].at_ns), rises[-1].at_ns), rises[-1].at_ns)
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_new = evidence.capabilities.reports_measurements and now_ns - state.writes.since_ns < evidence.paced(WARM_UP_NS)
@@ -239,10 +265,8 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     rise = next((rise for rise in rises if rise.at_ns > after_ns), None)
     if rise is not None and leadership.exists is not False:
         is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
-        # A status that follows the last write by less than the usual gap shows no pause.
-        is_pause = rise.after_ns - outage.began_ns[1] >= min(_BUSY_GAP_NS, evidence.capabilities.status_period_ns // 2)
-        is_shown = is_first and is_pause and (outage.shortest_ns or _shows_pause_of_all(evidence, rise))
-        lasted_ns = max(outage.lasted_ns, rise.after_ns if is_shown else 0)
+        paused_ns = rise.after_ns if outage.shortest_ns else _paused_until_ns(evidence, outage.began_ns[1], rise)
+        lasted_ns = max(outage.lasted_ns, paused_ns if is_first else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
     # The last status of a dead leader counts as valid again during each attempt to connect to it.
     own = evidence.valid.get(leadership.leader or "")
@@ -250,9 +274,29 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked and not is_outdated
     has_committed = len(rises) > 1 and rises[0].term < rises[-1].term == evidence.state.term
     is_elected = can_lead or (has_committed and rises[-1].at_ns >= outage.began_ns[0] and not outage.shortest_ns)
-    if verdict.writes is Writes.IDLE or (is_elected and outage.is_leaderless and not was_busy):
+    is_followed = outage.is_leaderless and any(
+        is_steady_follower(observer, 3 * ELECTION_NS) and observer.report.role.at_ns > outage.began_ns[1]
+        for observer in evidence.valid.values()
+        if observer.report.role is not None
+    )
+    if verdict.writes is Writes.IDLE or is_followed or (is_elected and outage.is_leaderless and not was_busy):
         return replace(outage, ended_ns=evidence.now_ns)
     return outage
+
+
+def _paused_until_ns(evidence: Evidence, since_ns: int, rise: Rise) -> int:
+    """Return until when an election that was only found afterwards is proved to have held up writes; or 0.
+
+    Clients can pause too. So a status without a new write counts only just before the new term, or if entries wait.
+    """
+    period_ns = evidence.capabilities.status_period_ns
+    statuses = [status for node in evidence.valid for status in statuses_of(evidence, node) if status.at_ns > since_ns]
+    elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= rise.term), default=since_ns)
+    if elected_ns - since_ns > ELECTION_NS + period_ns or not _shows_pause_of_all(evidence, rise):
+        return 0
+    waiting = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
+    until_ns = min(rise.after_ns, max((status.after_ns for status in waiting), default=0))
+    return until_ns if until_ns - since_ns >= _least_pause_ns(evidence) else 0
 
 
 def _shows_pause_of_all(evidence: Evidence, rise: Rise) -> bool:

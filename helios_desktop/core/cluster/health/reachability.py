@@ -19,7 +19,8 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     """Return the state of each member, without its label."""
     found = {node: assess_member(node, evidence, leadership) for node in evidence.state.members}
     members = {node: _keep_lost(member, evidence) for node, member in found.items()}
-    if _has_written_without(members, evidence):
+    lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
+    if is_any_back(lost, evidence):
         members = {node: members[node] if member.is_lost else member for node, member in found.items()}
     for node, member in members.items():
         if member.is_lost and _is_lost_from_start(node, evidence):
@@ -59,14 +60,17 @@ def _checked_ns(member: MemberHealth) -> int:
     return (member.reason and member.reason.at_ns) or 0
 
 
-def _has_written_without(members: Mapping[str, MemberHealth], evidence: Evidence) -> bool:
-    """Return whether a write proves that one of the lost voters is back, since the others are no quorum."""
-    lost, rises = [members[node] for node in evidence.voters if members[node].is_lost], evidence.state.writes.rises
-    return (
-        bool(lost and rises)
-        and evidence.lacks_quorum_without(len(lost))
-        and rises[-1].at_ns > max(map(_checked_ns, lost))
-    )
+def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
+    """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
+
+    lost: when each was last shown to be lost
+    """
+    voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
+    if not (voters and rises and rises[-1].at_ns > max(lost.values())):
+        return False
+    others = map(evidence.status, evidence.voters - voters)
+    all_follow = all(status and (status.role, status.term) == (Role.FOLLOWER, rises[-1].term) for status in others)
+    return all_follow or evidence.lacks_quorum_without(len(voters))
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:

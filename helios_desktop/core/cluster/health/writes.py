@@ -305,7 +305,7 @@ _VERDICTS: Final = (
     _Row("no_leader", lambda f: f.election_fails, Writes.STOPPED),
     _Row("no_quorum", lambda f: f.all_seen_are_blocked and f.quorum_is_blocked, Writes.STOPPED),
     _Row("blocked_here", lambda f: f.all_seen_are_blocked and not f.is_connecting, Writes.UNKNOWN, _BLOCKED_HERE),
-    _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, _BLOCKED_HERE),
+    _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, "No write has been seen since the outage began."),
     _Row("unobserved", lambda f: not f.evidence.valid, Writes.UNKNOWN),
     _Row("electing", lambda f: f.leadership.exists is False, Writes.UNKNOWN),
     _Row("too_few", lambda f: f.quorum_is_lost, Writes.UNKNOWN),

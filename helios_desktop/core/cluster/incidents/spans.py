@@ -66,7 +66,10 @@ class Tick:
             return span
         observed_ns = gap_ns if self.is_exact else min(gap_ns, NS)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
-        return replace(span, is_end_seen=self.is_exact or gap_ns <= _UNSEEN_NS, ending=self._ending(span))
+        member = self.facts.members.get(span.node)
+        is_missing = span.is_lost and member is not None and member.reason is not None and not member.reason.evidence
+        is_end_seen = self.is_exact or (gap_ns <= _UNSEEN_NS and not is_missing)
+        return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def remembered(self) -> tuple[Span, ...]:
         """Return `ClusterState.recent_findings` after this tick."""

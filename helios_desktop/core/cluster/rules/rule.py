@@ -12,6 +12,7 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.reachability import is_any_back
 from helios_desktop.core.cluster.health.round_trips import find_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.event_types import Severity
@@ -94,8 +95,16 @@ def takes_part(facts: Facts, node: str) -> bool:
 
 
 def is_back(facts: Facts, node: str) -> bool:
-    """Return whether a member that was silent is no longer so, even if no leader's report confirms that."""
-    return takes_part(facts, node) or (node in facts.evidence.valid and not facts.members[node].is_lost)
+    """Return whether a member that was silent is seen again, or writes refute that all the missing members are lost."""
+    if facts.members[node].is_lost:
+        return False
+    losses = (span for span in facts.state.recent_findings if span.is_lost and span.node in facts.members)
+    missing = {span.node: span.last_ns for span in losses if not _is_seen(facts, span.node)}
+    return _is_seen(facts, node) or is_any_back(missing, facts.evidence)
+
+
+def _is_seen(facts: Facts, node: str) -> bool:
+    return takes_part(facts, node) or node in facts.evidence.valid
 
 
 def is_measured(facts: Facts, node: str) -> bool:

@@ -37,7 +37,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # Commits in a new term show an election even if no member names its winner.
         outage = facts.state.outages[-1]
         if outage.is_leaderless and outage.ended_ns is not None and facts.now_ns - outage.ended_ns <= _RECENT_NS:
-            detail = "a leader was elected"
+            detail = "there was an election"
             since_ns, until_ns = outage.began_ns[1], outage.ended_ns
             yield Finding(
                 text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, until_ns=until_ns, detail=detail

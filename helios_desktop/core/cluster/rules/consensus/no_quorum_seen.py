@@ -17,9 +17,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
         blocked = facts.writes.blocked
         others = sorted_names(evidence.voters - blocked.keys())
         is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
+        doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
         yield Finding(
-            text=f"Writes are stopped, unless {members_text(others)} are still running and have a quorum that the "
-            f"monitor cannot see.",
+            text=facts.writes.text if evidence.valid.keys() & others else f"Writes are stopped, {doubt}.",
             level=Health.CRITICAL,
             since_ns=facts.outage_since_ns,
             detail="no leader" if is_leaderless else "no working leader",

@@ -1,0 +1,112 @@
+"""What the headline and the alerts say during recorded sequences. The judge reads mainly the final incidents."""
+
+from collections.abc import Sequence
+from functools import cache
+from itertools import groupby
+
+import pytest
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.timestamps import NS
+from tests.tools.lab.history import History
+from tests.tools.lab.judge import Row
+from tests.tools.lab.replay import SUFFIX, replay_with_history
+from tests.tools.sequences.plan import SequenceTruth
+from tests.tools.sequences.recording import RECORDINGS, read_recording
+
+
+@cache
+def replayed(name: str) -> tuple[SequenceTruth, list[Row], History]:
+    recording = read_recording(RECORDINGS / f"{name}{SUFFIX}")
+    return recording.truth, *replay_with_history(recording.observations, recording.zero_ns)
+
+
+def between(rows: Sequence[Row], since: float, until: float) -> list[Row]:
+    found = [row for row in rows if since <= row.at <= until]
+    assert found
+    return found
+
+
+@pytest.mark.parametrize("name", ["go-leader-machine-reboots", "go-follower-machine-reboots"])
+def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name: str) -> None:
+    truth, rows, history = replayed(name)
+    off = truth.faults[0]
+    headlines = {(row.level, row.text.partition(".")[0]) for row in between(rows, off.since + 9, off.until)}
+    assert headlines == {("degraded", f"{off.node} is unreachable")}
+    assert [(fault.cause, fault.node) for fault in history.faults] == [("stopped", off.node)]
+
+
+def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
+    truth, _rows, history = replayed("go-delay-follower")
+    (fault,), (incident,) = history.faults, history.incidents
+    assert (fault.cause, fault.node) == ("slow_replication", truth.faults[0].node)
+    assert (fault.since, fault.until) == pytest.approx((truth.faults[0].since, truth.faults[0].until), abs=10)
+    assert "round trips of 510\xa0ms" in incident.sentence
+
+
+def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() -> None:
+    truth, rows, _history = replayed("go-follower-watched")
+    calm = [row.writes for row in rows if row.at < truth.faults[0].since]
+    assert [writes for writes, _same in groupby(calm)] == ["unknown", "working"]
+
+
+def test_outage_through_a_follower_has_an_incident() -> None:
+    truth, _rows, history = replayed("go-116")
+    outage = max(truth.outages, key=lambda outage: outage.length_s)
+    (said,) = (said for said in history.outages if said.overlaps(outage))
+    assert 10 <= said.shortest_s <= outage.length_s <= said.longest_s
+
+
+def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_watched() -> None:
+    _truth, _rows, history = replayed("go-only-leader-watched")
+    assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1", "node-3")]
+
+
+def test_members_that_were_down_from_the_start_are_no_later_news() -> None:
+    truth, rows, history = replayed("go-started-without-quorum")
+    (outage,), first = truth.outages, history.sent()[0]
+    assert {row.level for row in between(rows, first.at, outage.until)} == {"critical"}
+    assert all(news.is_about_cluster and news.at < first.at + 10 for news in history.sent())
+    assert history.sent()[-1].nodes == ("node-1", "node-2")
+
+
+def test_outage_that_uptimes_prove_is_sent_and_nothing_is_resolved_before_its_end() -> None:
+    truth, _rows, history = replayed("go-all-restarted-at-once")
+    resolved = [news for news in history.notifications if news.level == "resolved"]
+    assert min(news.at for news in resolved) > truth.outages[0].until
+    assert resolved[-1].text.startswith("Writes were stopped for ")
+    assert history.outages[0].shortest_s > 15
+
+
+def test_each_election_has_its_own_outage_if_the_leader_between_them_is_not_watched() -> None:
+    truth, _rows, history = replayed("go-gateway-dropped-then-leader-killed")
+    assert [len(incident.outages) for incident in history.incidents] == [1, 1]
+    for said, outage in zip(history.outages, truth.outages, strict=True):
+        assert outage.length_s <= said.longest_s <= 11
+
+
+def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched() -> None:
+    recording = read_recording(RECORDINGS / f"go-gateway-dropped-then-leader-killed{SUFFIX}")
+    state, back_s = ClusterState(), []
+    for observation in recording.observations:
+        state, events = fold(state, observation)
+        back_s += [(event.at_ns - recording.zero_ns) / NS for event in events if event.type == "node_reachable"]
+    killed = next(fault for fault in recording.truth.faults if fault.node == "node-3")
+    assert back_s == [pytest.approx(killed.until + 3, abs=3)]
+
+
+def test_writes_do_not_work_beside_a_lost_majority() -> None:
+    _truth, rows, _history = replayed("etcd-next-restarted-too-early")
+    assert {row.writes for row in rows if list(row.members.values()).count("unreachable") == 2} == {"unknown"}
+
+
+def test_full_database_is_one_critical_alert() -> None:
+    _truth, _rows, history = replayed("etcd-quota-exceeded-and-repaired")
+    assert len({news.key for news in history.sent() if news.level == "critical"}) == 1
+
+
+def test_third_restart_begins_its_own_incident() -> None:
+    truth, _rows, history = replayed("etcd-third-restart")
+    began = [incident.since for incident in history.incidents]
+    assert began == pytest.approx([fault.since for fault in truth.faults], abs=2)
