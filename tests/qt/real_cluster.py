@@ -84,7 +84,7 @@ class RealCluster:
     def lose(self, node: str, cause: Cause, **more: Any) -> None:
         """Let a gateway's connection fail, and the next attempt come soon."""
         retry_at_ns = self.story.now_ns + 8 * NS
-        self.story.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=3, retry_at_ns=retry_at_ns, **more)
+        self.story.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **more)
 
     def run(self, seconds: int) -> None:
         """Let time pass: beats, pings, and every answer over REST that is asked for by then."""

@@ -105,7 +105,7 @@ def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster
     text = banner.text
     assert text
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING):
-        cluster.story.phase(GATEWAYS["node-1"], phase, attempt=3)
+        cluster.story.phase(GATEWAYS["node-1"], phase, attempt=1)
         banner.refresh()
         assert banner.text == text
 
