@@ -50,6 +50,9 @@ from helios_desktop.core.recordings.given_files import as_recording, find_files
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.plugins import register_plugins
+
+register_plugins()
 
 __all__ = [
     "Ask",

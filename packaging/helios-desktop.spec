@@ -37,6 +37,7 @@ analysis = Analysis(
     hiddenimports=[
         *collect_submodules("helios_desktop.cli.commands"),
         *collect_submodules("helios_desktop.core.cluster.rules"),
+        *collect_submodules("helios_desktop.etcd.rules"),
         # So are the widgets that Textual adds to each screen, and the widths of characters.
         *collect_submodules("textual.widgets"),
         *collect_submodules("rich._unicode_data"),

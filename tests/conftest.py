@@ -11,10 +11,12 @@ from hypothesis import HealthCheck, settings
 
 from helios_desktop.core.journal import schema
 from helios_desktop.core.system.system_libraries import missing_libraries
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import load_qt
 from tests.examples import IS_FUZZING
 from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
+register_plugins()
 pytest_plugins = ["tests.starvation", "tests.tiers"]
 # Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
 sys.dont_write_bytecode = False

@@ -21,6 +21,7 @@ from helios_desktop.core.system.log_file import log_path, logging_to
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
+from helios_desktop.plugins import register_plugins
 
 COMMANDS: Final = {
     "check": "Test the connection to a cluster.",
@@ -146,6 +147,7 @@ program: Final = _Program(
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run `helios-desktop` and return its exit code. A signal and shell completion raise SystemExit."""
+    register_plugins()
     arguments = sys.argv[1:] if arguments is None else arguments
     with exit_on_signals():
         try:

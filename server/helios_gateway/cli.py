@@ -123,9 +123,11 @@ def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
     from helios_desktop.core.sources.net.address import etcd_endpoints  # noqa: PLC0415 - slow
+    from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - slow
     from helios_gateway import service  # noqa: PLC0415 - slow
     from helios_gateway.config import reading  # noqa: PLC0415 - slow
 
+    register_plugins()
     # The defaults of the limits depend on the number of open files, so raise it first.
     raise_open_files()
     if "print_config" in options:

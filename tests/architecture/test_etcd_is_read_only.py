@@ -9,14 +9,14 @@ from pathlib import Path
 
 import helios_desktop
 import helios_gateway
-from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.calls import Call
 
 SOURCES = {
     path.relative_to(folder.parent).as_posix(): path.read_text("utf-8")
     for folder in (Path(helios_desktop.__file__).parent, Path(helios_gateway.__file__).parent)
     for path in folder.rglob("*.py")
 }
-ETCD = "helios_desktop/core/sources/etcd"
+ETCD = "helios_desktop/etcd/live"
 CHANNEL = f"{ETCD}/rpc/channel.py"
 
 

@@ -24,7 +24,7 @@ ALLOWED: Final = {
     "helios_desktop/core/journal/files.py: _sync": "it only flushes a recording, which is then renamed",
     "helios_desktop/core/sources/helios/client.py: download_recording": "a new file in a temporary folder",
     "helios_desktop/core/sources/net/tls.py: fill": "a pipe",
-    "helios_desktop/core/sources/ssh/askpass.py: __init__": "a new script in a private temporary folder",
+    "helios_desktop/etcd/ssh/askpass.py: __init__": "a new script in a private temporary folder",
     "helios_desktop/core/system/command_line.py: _abandon": "the null device",
     "helios_desktop/core/system/terminal.py: prepare_streams": "the null device",
     "server/helios_gateway/service.py: _print_status": "the null device",

@@ -19,7 +19,7 @@ WATCHED_ELSEWHERE: Final = {
     "server/helios_gateway/recorder/isolation.py: getaddrinfo": "the thread passes every exception to the callers",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",
     "helios_desktop/qt/history/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
-    "helios_desktop/core/sources/etcd/front.py: read_from": "it takes the result of each call that it does not cancel",
+    "helios_desktop/etcd/live/front.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
 }
 

@@ -29,7 +29,7 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.schema import Config
 from tests.core.cluster.scene import captured
-from tests.core.sources.etcd_logs.real_logs import REAL
+from tests.etcd.logs.real_logs import REAL
 from tests.tools.lab.replay import RECORDINGS, read_run
 
 ROOT: Final = Path(__file__).parents[2]

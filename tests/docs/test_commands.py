@@ -17,8 +17,8 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
-from tests.core.sources.etcd_logs.real_logs import real_lines
 from tests.e2e.conftest import own_gateway
+from tests.etcd.logs.real_logs import real_lines
 from tests.programs import needs
 
 pytestmark = pytest.mark.slow

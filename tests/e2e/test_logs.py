@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from tests.core.export.reported import read_page, section
-from tests.core.sources.etcd_logs.real_logs import real_lines
-from tests.core.sources.etcd_logs.written import LEADER, written
+from tests.etcd.logs.real_logs import real_lines
+from tests.etcd.logs.written import LEADER, written
 
 pytestmark = pytest.mark.slow(keep_every=5)
 

@@ -30,8 +30,8 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop, Transfer
 from tests.core.cluster.scene import START_S as CAPTURED_S
-from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
-from tests.core.sources.etcd.captures import observations
+from tests.etcd.live.captures import START_NS as ETCD_START_NS
+from tests.etcd.live.captures import observations
 from tests.qt.real_cluster import GATEWAYS, replay
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory

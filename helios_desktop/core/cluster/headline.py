@@ -7,7 +7,6 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.process.open_files import limit_text
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import Severity
@@ -19,6 +18,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import MORE_SESSIONS, explain
+from helios_desktop.etcd.rules.process.open_files import limit_text
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""

@@ -18,8 +18,8 @@ from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Ou
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
-from helios_desktop.core.sources.ssh.machine import SshMachines
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.ssh.machine import SshMachines
 
 MEMBERS_WITHIN_S: Final = 10.0
 """Members are found after the second status, and over SSH each of them needs a login."""

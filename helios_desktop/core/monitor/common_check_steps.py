@@ -8,7 +8,6 @@ from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.headline import metrics_advice
-from helios_desktop.core.cluster.rules.tls.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
@@ -43,6 +42,7 @@ from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, MemberSource, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.rules.tls.certificate import EXPIRES_DAYS
 
 METRICS_WITHIN_S: Final = 6.0
 """Metrics are read every two seconds, and several ports may have to be tried."""

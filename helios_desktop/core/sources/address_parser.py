@@ -28,9 +28,6 @@ _EXPLICIT_SCHEME: Final = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
 
 _SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|passwd|secret|jwt)=", re.IGNORECASE)
 
-_API_PATHS: Final = tuple(path for source in LIVE_SOURCES.values() for path in source.api_paths)
-"""Users copy these together with the address, so they are removed."""
-
 _SEPARATORS: Final = re.compile(r"[\s,]+")
 
 _ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.ASCII)
@@ -155,5 +152,6 @@ def _bracketed(text: str) -> str:
 
 def _prefix(path: str) -> str:
     path = path.rstrip("/")
-    api_path = next((known for known in _API_PATHS if path.endswith(known)), "")
+    api_paths = (known for source in LIVE_SOURCES.values() for known in source.api_paths)
+    api_path = next((known for known in api_paths if path.endswith(known)), "")
     return path.removesuffix(api_path).rstrip("/")

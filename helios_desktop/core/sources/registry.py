@@ -1,23 +1,28 @@
-"""All sources. A new one needs its own folder, and a place in this list."""
+"""All sources: Helios, and those that plugins have added."""
 
 from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.sources.etcd import ETCD
-from helios_desktop.core.sources.etcd_logs import ETCD_LOGS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.source import LiveSource, Source
 
-SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD, ETCD_LOGS)}
-LIVE_SOURCES: Final = {name: source for name, source in SOURCES.items() if isinstance(source, LiveSource)}
+SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
+LIVE_SOURCES: Final[dict[str, LiveSource]] = {HELIOS.name: HELIOS}
 """The live sources by `Address.source`."""
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
+
+
+def add_source(source: Source) -> None:
+    """Make a source known by its name."""
+    SOURCES[source.name] = source
+    if isinstance(source, LiveSource):
+        LIVE_SOURCES[source.name] = source
 
 
 def is_message(observation: Observation) -> bool:

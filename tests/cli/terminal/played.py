@@ -13,7 +13,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.sources.etcd.captures import START_NS, observations
+from tests.etcd.live.captures import START_NS, observations
 
 DOMAIN = ".eu-west-1.compute.internal"
 REAL_NAMES = {"n1": f"ip-10-0-12-214{DOMAIN}", "n2": f"ip-10-0-13-87{DOMAIN}", "n3": f"ip-10-0-11-35{DOMAIN}"}

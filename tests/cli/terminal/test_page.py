@@ -10,7 +10,7 @@ from helios_desktop.cli.terminal.page import Choices, Mode
 from helios_desktop.core.model.timestamps import NS
 from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
 from tests.core.export.story import story
-from tests.core.sources.etcd.polled import PolledCluster
+from tests.etcd.live.polled import PolledCluster
 
 MODES: tuple[Mode, ...] = ("overview", "why", "events", "help")
 

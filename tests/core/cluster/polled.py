@@ -18,8 +18,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd import metrics
-from helios_desktop.core.sources.etcd.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.etcd.live import metrics
+from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
 from tests.core.cluster.scene import Scene
 
 QUOTA = 2_000_000_000

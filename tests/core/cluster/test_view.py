@@ -6,10 +6,10 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.sources.etcd.responses import STATUS
+from helios_desktop.etcd.live.responses import STATUS
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, latency, peer
-from tests.core.sources.etcd.polled import PolledCluster
+from tests.etcd.live.polled import PolledCluster
 
 
 def test_healthy_cluster() -> None:

@@ -26,9 +26,9 @@ from helios_desktop.core.timeline.timeline import read_timeline
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
-from tests.core.sources.etcd.captures import observations as etcd_observations
-from tests.core.sources.etcd.polled import without_metrics
 from tests.core.timeline.timelines import rows_of
+from tests.etcd.live.captures import observations as etcd_observations
+from tests.etcd.live.polled import without_metrics
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow(keep_every=5)

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.given_files import as_recording
-from helios_desktop.core.sources.etcd.metrics import FIELDS
+from helios_desktop.etcd.live.metrics import FIELDS
 from tests.core.cluster.scene import NS, START_S, Scene, three_live
 from tests.core.export.reported import Element, record, report, section
-from tests.core.sources.etcd_logs.real_logs import real_lines
+from tests.etcd.logs.real_logs import real_lines
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow(keep_every=5)

@@ -31,14 +31,14 @@ from helios_desktop.core.monitor.allowance import (
 )
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.etcd import ETCD
-from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, STATUS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.live import MEMBERS
+from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
 from tests.tools.benchmarks.store_server import guide_message
 from tests.tools.benchmarks.window import RATE_HZ
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
@@ -104,7 +104,7 @@ async def watched(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
     watched = Watched()
     # The fake session has only the methods that the monitor calls here.
-    monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
+    monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
     async with in_background(watched.monitor.run(), "monitor"):
         await asyncio.sleep(0)
         live = ConnectionChange(Phase.LIVE, source="etcd")
@@ -123,7 +123,7 @@ def test_pause_makes_up_for_what_was_spent_beyond_the_allowance() -> None:
 async def test_member_that_sends_too_much_is_visibly_disconnected_for_a_minute(watched: Watched) -> None:
     watched.list_members(range(0))
     for _response in range(10):
-        watched.respond(STATUS, "x" * (ETCD.max_bytes_per_minute // 10))
+        watched.respond(STATUS, "x" * (MEMBERS.max_bytes_per_minute // 10))
     await watched.until_paused()
     state = watched.monitor.state
     assert [session.is_running for session in watched.sessions] == [False, False]
@@ -134,7 +134,7 @@ async def test_member_that_sends_too_much_is_visibly_disconnected_for_a_minute(w
 
 async def test_member_is_connected_again_after_the_pause(watched: Watched, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Allowance, "pause_s", 0)
-    watched.respond(STATUS, "x" * ETCD.max_bytes_per_minute)
+    watched.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
     await watched.until_paused()
     async with asyncio.timeout(60):
         while not watched.sessions[1].is_running:  # noqa: ASYNC110 - a few turns
@@ -181,7 +181,7 @@ def test_real_incident_stays_far_below_the_limit(fault: str) -> None:
         minute = minutes.setdefault((observation.received_ns - observations[0].received_ns) // MINUTE_NS, Counter())
         minute.update(journal_bytes([projection.apply(observation)]))
     most = max(size for minute in minutes.values() for size in minute.values())
-    assert 10_000 < most < ETCD.max_bytes_per_minute / 10
+    assert 10_000 < most < MEMBERS.max_bytes_per_minute / 10
 
 
 def test_helios_at_the_rate_of_the_benchmark_stays_below_half_of_the_limit() -> None:
@@ -197,11 +197,11 @@ async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypat
     for turns in range(4):
         watched = Watched()
         # The fake session has only the methods that the monitor calls here.
-        monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
+        monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
         async with in_background(watched.monitor.run(), "monitor"):
             while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)
-            watched.respond(STATUS, "x" * ETCD.max_bytes_per_minute)
+            watched.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
             for _turn in range(turns):
                 await asyncio.sleep(0)
     assert errors == []

@@ -10,11 +10,11 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.data_comparison import compare_data
-from helios_desktop.core.sources.etcd.metrics import Scrape
-from helios_desktop.core.sources.etcd.responses import DATA_HASH, METRICS
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import DataPosition
-from tests.core.sources.etcd.polled import PolledCluster
+from helios_desktop.etcd.live.metrics import Scrape
+from helios_desktop.etcd.live.responses import DATA_HASH, METRICS
+from tests.etcd.live.polled import PolledCluster
 
 
 class HashingMember:

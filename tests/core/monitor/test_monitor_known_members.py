@@ -15,12 +15,12 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
-from tests.core.sources.etcd.fake_member import FakeMember
+from helios_desktop.etcd.live.rpc.calls import Call
 from tests.e2e.etcd.cluster import free_port, until
+from tests.etcd.live.fake_member import FakeMember
 
 
 def name_of(member: FakeMember) -> str:

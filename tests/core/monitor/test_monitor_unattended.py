@@ -18,11 +18,11 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor import member_sessions
 from helios_desktop.core.monitor import monitor as monitor_module
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.net import retry
 from helios_desktop.core.system.tasks import in_background
-from tests.core.sources.etcd.fake_member import TOKEN, FakeMember, status_of
+from helios_desktop.etcd.live.rpc.calls import Call
 from tests.core.sources.helios.small_gateway import SmallGateway, served
+from tests.etcd.live.fake_member import TOKEN, FakeMember, status_of
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import pytest
 from helios_desktop.api import read_recording
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
-from tests.core.sources.etcd_logs.real_logs import REAL
+from tests.etcd.logs.real_logs import REAL
 from tests.systems import assert_mode
 
 STOPS = REAL / "stops.tar.xz"

@@ -15,7 +15,7 @@ from helios_desktop.core.recordings.importing import import_logs
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.recordings.saving import Creator, rebuild, save
 from helios_desktop.core.recordings.state_at import state_then
-from tests.core.sources.etcd_logs.real_logs import REAL, real_lines
+from tests.etcd.logs.real_logs import REAL, real_lines
 
 
 def imported(case: str, folder: Path) -> Path:

@@ -4,9 +4,9 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
-from helios_desktop.core.sources.etcd_distributions import DISTRIBUTIONS
 from helios_desktop.core.sources.net.address import ETCD_PORTS, AddressError, etcd_endpoints
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.etcd.distributions import DISTRIBUTIONS
 
 
 @pytest.mark.parametrize(

@@ -23,21 +23,21 @@ from helios_desktop.core.model.report import Certificate
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.etcd import metrics as metrics_of
-from helios_desktop.core.sources.etcd import session as etcd_session
-from helios_desktop.core.sources.etcd.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
-from helios_desktop.core.sources.etcd.routes.direct import DirectRoute
-from helios_desktop.core.sources.etcd.rpc.calls import Call
-from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
-from helios_desktop.core.sources.etcd.scraper import MetricsResponse, Scraper
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import SessionOptions
+from helios_desktop.etcd.live import metrics as metrics_of
+from helios_desktop.etcd.live import session as etcd_session
+from helios_desktop.etcd.live.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.etcd.live.routes.direct import DirectRoute
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.client import EtcdClient
+from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
 from helios_gateway.recorder.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
-from tests.core.sources.etcd.captures import START_NS
+from tests.etcd.live.captures import START_NS
 from tests.examples import examples
 
 _DEEP: Final = "deep JSON"

@@ -15,18 +15,18 @@ from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.observations import observations_of
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.folding import day_heading, fold
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
+from helios_desktop.etcd.logs.observations import observations_of
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.core.cluster.incidents.test_story_demo import Demo
 from tests.core.cluster.scene import THREE, Scene, three_live
 from tests.core.journal.life import record
-from tests.core.sources.etcd_logs.real_logs import whole_history
 from tests.core.timeline.timelines import followed, journal_of, recorded, rows_of
+from tests.etcd.logs.real_logs import whole_history
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 

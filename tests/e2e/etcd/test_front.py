@@ -15,9 +15,9 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.etcd.members import MemberFinder
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.live.members import MemberFinder
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
 
 pytestmark = pytest.mark.real_server

@@ -23,9 +23,9 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.etcd.session import EtcdSession
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.etcd.live.session import EtcdSession
 from tests.e2e.etcd.cluster import Certificates, Cluster, until
 
 pytestmark = pytest.mark.real_server

@@ -23,7 +23,7 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.core.sources.etcd_logs.real_logs import REAL
+from tests.etcd.logs.real_logs import REAL
 from tests.qt.recordings import Until
 from tests.qt.user import choose_action, click, press
 

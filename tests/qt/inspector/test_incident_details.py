@@ -17,7 +17,7 @@ from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDe
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Stop
-from tests.core.sources.etcd.polled import without_metrics
+from tests.etcd.live.polled import without_metrics
 from tests.qt import user
 from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring

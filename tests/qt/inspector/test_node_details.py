@@ -15,7 +15,7 @@ from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
-from tests.core.sources.etcd.captures import START_NS, observations
+from tests.etcd.live.captures import START_NS, observations
 from tests.qt import user
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until

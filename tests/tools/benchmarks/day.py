@@ -28,9 +28,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.etcd.metrics import LINK_HEARTBEATS, RECEIVED, SENT, SYNC_SECONDS, SYNCS, Scrape
-from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, METRICS, STATUS
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.etcd.live.metrics import LINK_HEARTBEATS, RECEIVED, SENT, SYNC_SECONDS, SYNCS, Scrape
+from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft

@@ -47,7 +47,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.warnings_table import WarningsTable
-from tests.core.sources.etcd_logs.real_logs import REAL
+from tests.etcd.logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
 from tests.tools.gallery.stage import PROFILES, Stage, until
 from tests.tools.gallery.states import STATES

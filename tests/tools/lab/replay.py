@@ -15,9 +15,12 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.plugins import register_plugins
 from tests.tools.lab.history import Collector, History
 from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
 from tests.tools.lab.truth import Truth, read_truth
+
+register_plugins()
 
 RECORDINGS: Final = Path(__file__).parent / "recordings"
 SUFFIX: Final = ".json.xz"

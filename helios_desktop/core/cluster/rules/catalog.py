@@ -1,6 +1,5 @@
-"""All rules. A new file with a `RULE`, in any folder here, is found by itself."""
+"""All rules. A new file with a `RULE`, in any folder here or of a plugin's rules, is found by itself."""
 
-from collections.abc import Mapping
 from importlib import import_module
 from pkgutil import walk_packages
 from types import ModuleType
@@ -9,15 +8,23 @@ from typing import Final
 from helios_desktop.core.cluster import rules
 from helios_desktop.core.cluster.rules.rule import Graph, Rule
 
-_FILES: Final = [found.name for found in walk_packages(rules.__path__, f"{rules.__name__}.") if found.name != __name__]
-MODULES: Final[Mapping[str, ModuleType]] = {
-    module.RULE.name: module for module in map(import_module, _FILES) if hasattr(module, "RULE")
-}
+MODULES: Final[dict[str, ModuleType]] = {}
 """The file of each rule, by the name of the rule. Its docstring says when the rule fires."""
-_FOUND: Final[list[Rule]] = [module.RULE for module in MODULES.values()]
-RULES: Final[Mapping[str, Rule]] = {rule.name: rule for rule in sorted(_FOUND, key=lambda rule: rule.rank)}
+RULES: Final[dict[str, Rule]] = {}
 """The rules by name, in the order of their ranks."""
-GRAPHS: Final[Mapping[str, Graph]] = {
-    graph.key: graph for rule in RULES.values() for graph in rule.graphs if isinstance(graph, Graph)
-}
-"""The graphs that rules declare, by key."""
+GRAPHS: Final[dict[str, Graph]] = {}
+"""The graphs that rules declare, by key, in the same order."""
+
+
+def add_rules(package: ModuleType) -> None:
+    """Add the rules in a package and its folders."""
+    names = (found.name for found in walk_packages(package.__path__, f"{package.__name__}.") if found.name != __name__)
+    MODULES.update((module.RULE.name, module) for module in map(import_module, names) if hasattr(module, "RULE"))
+    ordered: list[Rule] = sorted((module.RULE for module in MODULES.values()), key=lambda rule: rule.rank)
+    RULES.clear()
+    RULES.update((rule.name, rule) for rule in ordered)
+    GRAPHS.clear()
+    GRAPHS.update((graph.key, graph) for rule in ordered for graph in rule.graphs if isinstance(graph, Graph))
+
+
+add_rules(rules)

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.core.sources.etcd.metrics import FIELDS
+from helios_desktop.etcd.live.metrics import FIELDS
 from tests.core.cluster.polled import QUOTA, PolledCluster
 
 

@@ -20,7 +20,6 @@ from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.sources.net.address import Address
@@ -28,7 +27,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.system.process import take_secrets
-from tests.core.sources.etcd.fake_member import TOKEN, FakeMember, Reply, client_of
+from helios_desktop.etcd.live.rpc.calls import Call
+from tests.etcd.live.fake_member import TOKEN, FakeMember, Reply, client_of
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'
 OTHER_MACHINE = "0.0.0.0"

@@ -8,14 +8,14 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from tests.core.sources.etcd.fake_member import client_of
+from helios_desktop.etcd.live.rpc.calls import Call
+from tests.etcd.live.fake_member import client_of
 
 
 @pytest.mark.parametrize(

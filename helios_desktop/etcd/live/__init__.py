@@ -1,0 +1,62 @@
+"""etcd, over gRPC on its client port."""
+
+from collections.abc import Sequence
+from contextlib import AbstractAsyncContextManager
+from typing import Final
+
+from helios_desktop.core.sources.check_results import CheckStep, Steps
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.source import (
+    ComparingSession,
+    FileContents,
+    MemberSource,
+    OnProgress,
+    SessionOptions,
+    Wording,
+)
+from helios_desktop.etcd.distributions import DEFAULT_PORT
+from helios_desktop.etcd.live.access import local_access
+from helios_desktop.etcd.live.reader import READER
+
+
+def _open_session(endpoint: Endpoint, options: SessionOptions) -> ComparingSession:
+    # aiohttp takes 0.2 s to import, so it is imported after the window has been painted.
+    from helios_desktop.etcd.live.session import EtcdSession  # noqa: PLC0415 - see above
+
+    return EtcdSession(endpoint, options)
+
+
+def _ssh_check_steps(endpoint: Endpoint) -> AbstractAsyncContextManager[Steps]:
+    from helios_desktop.etcd.live.ssh_check_steps import ssh_steps  # noqa: PLC0415 - see above
+
+    return ssh_steps(endpoint)
+
+
+async def _read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
+    from helios_desktop.etcd.live.past import read_past  # noqa: PLC0415 - few starts need it
+
+    return await read_past(endpoints, since_ns, on_progress)
+
+
+def _check_plan(address: Address) -> tuple[CheckStep, ...]:
+    tls = (CheckStep.TLS, CheckStep.CLIENT_CERTIFICATE) if address.is_encrypted else ()
+    connecting = (
+        (CheckStep.SSH_LOGIN, CheckStep.SUDO, CheckStep.LAYOUT) if address.is_ssh else (CheckStep.ADDRESS, *tls)
+    )
+    return (*connecting, CheckStep.MEMBER_STATUS, CheckStep.MEMBERS, CheckStep.METRICS)
+
+
+MEMBERS: Final = MemberSource(
+    name="etcd",
+    reader=READER,
+    wording=Wording(address="Client URL"),
+    open_session=_open_session,
+    check_plan=_check_plan,
+    accepts_tokens=False,
+    max_bytes_per_minute=2_000_000,  # a member in an incident adds a tenth of that
+    default_port=DEFAULT_PORT,
+    ssh_check_steps=_ssh_check_steps,
+    local_access=local_access,
+    read_past=_read_past,
+)

@@ -1,0 +1,164 @@
+"""Finds out how to connect to the etcd of this machine: from etcdctl's variables, or the files of its distribution."""
+
+import asyncio
+import ipaddress
+import os
+import platform
+import re
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.net.address import Address, etcd_endpoints
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.sources.source import LocalAccess
+from helios_desktop.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
+
+_LOOPBACK: Final = "127.0.0.1"
+_SOCKET_TABLES: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+_LISTENING: Final = re.compile(r"^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 0A ", re.MULTILINE)
+_HANDSHAKE_TIMEOUT_S: Final = 1.5
+_PLAIN: Final = Distribution("", "", "", "")
+
+
+async def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalAccess:
+    """Return how `etcdctl` would connect. With `searches_files`, look for the files of each distribution as well.
+
+    These are used only if no variable names a certificate or an endpoint.
+    """
+    username, has_password, password = environment.get("ETCDCTL_USER", "").partition(":")
+    access = LocalAccess(
+        etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", f"{_LOOPBACK}:{DEFAULT_PORT}")),
+        environment.get("ETCDCTL_CACERT", ""),
+        environment.get("ETCDCTL_CERT", ""),
+        environment.get("ETCDCTL_KEY", ""),
+        username,
+        password if has_password else environment.get("ETCDCTL_PASSWORD", ""),
+        skips_verify=environment.get("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "").lower() in {"1", "t", "true"},
+    )
+    if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
+        return access
+    found = await _running(
+        [distribution for distribution in map(_installed, DISTRIBUTIONS) if distribution is not None]
+    )
+    access = replace(access, addresses=str(_local_address(found.port)))
+    if found is _PLAIN:
+        return access
+    access = replace(access, ca_file=found.ca_file, cert_file=found.cert_file, key_file=found.key_file)
+    if path := _unreadable(found):
+        problem = f"Permission denied: only root can read the certificates of {found.name} ({path})."
+        return replace(access, problem=f"{problem} Run this with sudo, or connect with ssh:// and this machine's name.")
+    return access
+
+
+def _installed(distribution: Distribution) -> Distribution | None:
+    """Return the distribution with this machine's file names; None if no file exists. A closed folder may have them."""
+    prefix, star, suffix = distribution.key_file.partition("*")
+    try:
+        Path(distribution.ca_file).stat()
+        if not star:
+            Path(distribution.key_file).stat()
+            return distribution
+        paths = sorted(str(path) for path in Path(prefix).parent.iterdir() if path.match(distribution.key_file))
+    except PermissionError:
+        return distribution
+    except OSError:
+        return None
+    # A machine can have the files of all nodes. Each of them works, but its own is the one that is renewed first.
+    names = [path.removeprefix(prefix).removesuffix(suffix) for path in paths]
+    own = platform.node().partition(".")[0]
+    name = min(names, key=lambda name: name.partition(".")[0] != own, default=None)
+    if name is None:
+        return None
+    return distribution._replace(cert_file=distribution.cert_file.replace("*", name), key_file=prefix + name + suffix)
+
+
+def _unreadable(distribution: Distribution) -> str:
+    """Return the first of the distribution's files that this user cannot read; "" if there is none."""
+    paths = (distribution.ca_file, distribution.cert_file, distribution.key_file)
+    return next((path for path in paths if not os.access(path, os.R_OK)), "")
+
+
+async def _running(installed: Sequence[Distribution]) -> Distribution:
+    """Return the distribution whose etcd runs here. The files of others can be left over from an earlier installation.
+
+    If no member responds, it is the one with the latest certificate.
+    """
+    listening = [distribution for distribution in installed if _listening_hosts(distribution.port)]
+    readable = [distribution for distribution in listening if not _unreadable(distribution)]
+    causes = await asyncio.gather(
+        *(
+            _handshake(distribution.port, Tls(distribution.ca_file, distribution.cert_file, distribution.key_file))
+            for distribution in readable
+        )
+    )
+    if Cause.NONE in causes:
+        return readable[causes.index(Cause.NONE)]
+    if installed and _listening_hosts(DEFAULT_PORT):
+        is_plain = await _handshake(DEFAULT_PORT, Tls(skips_verify=True)) not in {Cause.NONE, Cause.TIMEOUT}
+        if is_plain:
+            return _PLAIN
+    foreign = [distribution for distribution, cause in zip(readable, causes, strict=True) if cause is Cause.TLS]
+    return max(
+        listening or installed,
+        key=lambda distribution: (distribution not in foreign, _changed_s(distribution)),
+        default=_PLAIN,
+    )
+
+
+def _changed_s(distribution: Distribution) -> float:
+    try:
+        return Path(distribution.cert_file).stat().st_mtime
+    except OSError:
+        return 0.0
+
+
+async def _handshake(port: int, tls: Tls) -> Cause:
+    """Return why a TLS handshake with this port of this machine fails; `Cause.NONE` if the certificate is trusted."""
+    # aiohttp takes 0.2 s to import, so it is not imported at the start.
+    from helios_desktop.etcd.live.routes.choice import open_route  # noqa: PLC0415 - see above
+
+    route = open_route(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
+    try:
+        async with asyncio.timeout(_HANDSHAKE_TIMEOUT_S):
+            await route.read_certificate_expiry()
+    except TimeoutError:
+        return Cause.TIMEOUT
+    except CallError as error:
+        return error.failure.cause
+    finally:
+        await route.close()
+    return Cause.NONE
+
+
+def _local_address(port: int) -> Address:
+    return Address("http", next(iter(_listening_hosts(port)), _LOOPBACK), port, source="etcd")
+
+
+def _listening_hosts(port: int) -> list[str]:
+    """Return the addresses of this machine at which the port is open, loopback first; none except on Linux."""
+    addresses = [
+        ipaddress.ip_address(_LOOPBACK) if address.is_unspecified else address
+        for address, its_port in _listening_sockets()
+        if its_port == port
+    ]
+    return [
+        str(address)
+        for address in sorted(addresses, key=lambda address: (not address.is_loopback, address.version, address.packed))
+    ]
+
+
+def _listening_sockets() -> Iterator[tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]]:
+    for table in _SOCKET_TABLES:
+        with suppress(OSError):
+            for host, port in _LISTENING.findall(table.read_text("ascii")):
+                # The address is written as 32-bit numbers in the byte order of this machine.
+                words = (int(host[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(host), 8))
+                yield ipaddress.ip_address(b"".join(words)), int(port, 16)

@@ -1,0 +1,43 @@
+"""The options with which `etcdctl` reaches a member as the monitor does, so that the commands of advice work. Pure."""
+
+import re
+import shlex
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.observation import ToolAccess
+from helios_desktop.core.model.report import Capabilities
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.etcd.distributions import programs_of
+
+_OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
+_VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")
+_OWN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
+"""The user's ETCDCTL_ variables can be those of another cluster, and etcdctl refuses an option that is set there."""
+
+
+def etcdctl_options(
+    address: Address, ca_file: str, cert_file: str, key_file: str, *, skips_verify: bool
+) -> dict[str, str]:
+    """Return the endpoint and the options for TLS. `key_file` is "" if the key is in `cert_file`."""
+    url = f"{'unix' if address.is_socket else 'http'}{'s' if address.is_encrypted else ''}://{address.host_and_port}"
+    tls = {"cacert": ca_file, "cert": cert_file, "key": key_file or cert_file}
+    tls["insecure-skip-tls-verify"] = "true" if skips_verify else ""
+    return {"endpoints": url} | {name: value for name, value in tls.items() if value and address.is_encrypted}
+
+
+def with_user(access: ToolAccess, user: str) -> ToolAccess:
+    """Return the access for a user, "" for none, whose password etcdctl will ask for."""
+    return replace(access, options={**access.options, "user": user}) if user else access
+
+
+def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
+    """See `Reader.programs`. There is no `etcdctl` without an endpoint, or if an option has an unusual value."""
+    access = capabilities.tool or ToolAccess()
+    programs = programs_of(access.options.get("cacert", ""), period, needs_sudo=access.needs_sudo)
+    options = {name: access.options[name] for name in _OPTIONS if name in access.options}
+    if "endpoints" in options and all(map(_VALUE.fullmatch, options.values())):
+        command = shlex.join(["etcdctl", *(f"--{name}={value}" for name, value in options.items())])
+        programs["etcdctl"] = f"{'sudo' if access.needs_sudo else _OWN_ENVIRONMENT} {command}"  # sudo resets it too
+    return programs

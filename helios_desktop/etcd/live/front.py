@@ -1,0 +1,107 @@
+"""Reaches one member through a load balancer or `etcd grpc-proxy`.
+
+The first passes each connection to another member, and the second each call. Neither lets a client choose, so a call
+is repeated until the right member responds.
+"""
+
+import asyncio
+import random
+import re
+import time
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.etcd.live.responses import StatusResponse, hexadecimal, sender_of
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
+
+_SAMPLES: Final = 5
+_MAX_CALLS: Final = 60
+"""If a busy proxy passes calls to five members at random, that many miss one of them once a week."""
+_PATIENCE_S: Final = 0.1
+"""The next call does not wait longer for the last one, which may have gone to a frozen member."""
+_JITTER_S: Final = 0.002
+"""Sessions that call in step could get each other's members for ever."""
+_STICKY_CALLS: Final = 6
+"""If the same member responds that often, it is the connection that leads to it."""
+_PATH: Final = re.compile("/([0-9a-f]{1,16})")
+
+
+def through_front(front: Address, member_id: str) -> Address:
+    """Return the address of one member behind a front. `member_id` is decimal."""
+    return replace(front, path=f"/{hexadecimal(member_id)}")
+
+
+def member_behind(address: Address) -> str:
+    """Return the decimal id in an address of `through_front`, "" for any other."""
+    match = _PATH.fullmatch(address.path)
+    return "" if match is None else str(int(match[1], 16))
+
+
+def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
+    """Return a member list of those that have responded or lead, for a front that lists only itself.
+
+    `etcd grpc-proxy` does that, unless it is started with `--advertise-client-url ""`.
+    """
+    member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
+    members = [{"ID": member_id, "name": hexadecimal(member_id)} for member_id in member_ids]
+    return msgspec.json.encode({"header": status.header, "is_partial": True, "members": members}).decode()
+
+
+async def sample_members(client: EtcdClient) -> set[str]:
+    """Return the ids of the members that respond to some calls on some new connections."""
+    found = set()
+    for _ in range(_SAMPLES):
+        await client.close()
+        calls = (client.read(Call.STATUS, STATUS_TIMEOUT_S / _SAMPLES) for _ in range(_SAMPLES))
+        found |= {
+            sender_of(result)
+            for result in await asyncio.gather(*calls, return_exceptions=True)
+            if isinstance(result, str)
+        }
+    return found - {""}
+
+
+async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str, float]:
+    """Return the response of this member or of the front itself, and how many seconds it took. Raises `CallError`."""
+
+    async def read() -> tuple[str, float]:
+        await asyncio.sleep(random.uniform(0, _JITTER_S))  # noqa: S311 - no secret
+        since_s = time.perf_counter()
+        return await client.read(call), time.perf_counter() - since_s
+
+    calls: list[asyncio.Task[tuple[str, float]]] = []
+    running: set[asyncio.Task[tuple[str, float]]] = set()
+    senders: list[str] = []
+    end_s = time.monotonic() + STATUS_TIMEOUT_S - _PATIENCE_S
+    try:
+        while len(calls) < _MAX_CALLS and time.monotonic() < end_s:
+            calls.append(asyncio.create_task(read()))
+            done, running = await asyncio.wait(
+                {*running, calls[-1]}, timeout=_PATIENCE_S, return_when=asyncio.FIRST_COMPLETED
+            )
+            for text, took_s in (task.result() for task in done):
+                senders.append(sender_of(text))
+                if senders[-1] in {member_id, ""}:
+                    return text, took_s
+            if not running and senders[-_STICKY_CALLS:] == senders[-1:] * _STICKY_CALLS:
+                senders.clear()
+                await client.close()
+    except CallError as error:
+        if error.failure.cause is not Cause.REFUSED:
+            raise
+        # It is the front that does not run.
+        raise CallError(Failure(Cause.UNREACHABLE, error.failure.detail)) from None
+    finally:
+        for task in calls:
+            task.cancel()
+        await asyncio.gather(*calls, return_exceptions=True)
+    await client.close()
+    raise CallError(Failure(Cause.UNREACHABLE, "no response through the load balancer or proxy"))

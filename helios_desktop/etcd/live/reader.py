@@ -1,0 +1,365 @@
+"""Turns the observations of an etcd member into its report. Pure."""
+
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation
+from helios_desktop.core.model.report import (
+    Capabilities,
+    Certificate,
+    Contact,
+    DataHash,
+    ListedMember,
+    Measurement,
+    MemberReport,
+    MemberStatus,
+    Restart,
+    Sourced,
+    with_measurement,
+    with_status,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.reader import Reader, Reading
+from helios_desktop.etcd.live import metrics
+from helios_desktop.etcd.live.etcdctl import advice_programs
+from helios_desktop.etcd.live.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
+from helios_desktop.etcd.live.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
+from helios_desktop.etcd.live.metrics import Scrape
+from helios_desktop.etcd.live.responses import (
+    CERTIFICATE,
+    DATA_HASH,
+    MEMBER_LIST,
+    METRICS,
+    METRICS_PERIOD_NS,
+    PACE,
+    SESSION_LIMIT,
+    STATUS,
+    STATUS_PERIOD_NS,
+    DataHashResponse,
+    MemberList,
+    ResponseHeader,
+    TimedStatus,
+    hexadecimal,
+    is_count,
+    parse,
+)
+
+CAPABILITIES: Final = Capabilities(
+    server="member",
+    is_own_process=True,
+    lists_servers=True,
+    detects_freeze=True,
+    status_period_ns=STATUS_PERIOD_NS,
+    contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
+    has_topics=False,
+    pushes_changes=False,
+    reports_candidates=False,
+    reports_latency=False,
+    reports_measurements=True,
+    without_metrics=(
+        "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected."
+    ),
+)
+_KEPT_DATA_HASHES: Final = 16
+"""A confirmed difference must outlast later comparisons that have no result."""
+_UPTIME_TOLERANCE_NS: Final = 3 * NS
+"""The uptime follows from a clock with whole seconds."""
+
+
+class EtcdMemory(Struct, frozen=True, gc=False):
+    """What is needed to read the later responses of a member. All ids are etcd's decimal ones.
+
+    listed:     the member list that has the names. A learner refuses that request, and has the list of another member
+    listed_ns:  when that list arrived
+    leader_id:  the leader that it names, "0" for none; leader_ns: since when it has done so in this term
+    connect_ms: how long a TCP handshake takes
+    contacts:   with all peers by id, also those from which it expects no messages
+    link_bytes: the last intervals between two scrapes, without a break
+    slowdown:   that of the session
+    """
+
+    member_id: str = "0"
+    listed: MemberList = MemberList()
+    listed_ns: int = 0
+    leader_id: str = "0"
+    leader_ns: int = 0
+    connect_ms: float = 0.0
+    contacts: Mapping[str, Contact] = MappingProxyType({})
+    link_bytes: tuple[LinkBytes, ...] = ()
+    slowdown: int = 1
+
+
+_Read = tuple[EtcdMemory, MemberReport] | None
+"""None if the text is malformed."""
+
+
+def read(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> Reading[EtcdMemory]:
+    """Return the memory and the report after an observation. No text raises an exception."""
+    found: _Read = memory, report
+    if observation.kind is Kind.CONNECTION:
+        return _read_connection(memory, report, observation)
+    if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
+        return _with_pace(memory, report, change)
+    if observation.source == STATUS:
+        found = _read_status(memory, report, observation, others)
+    elif observation.source == MEMBER_LIST:
+        found = _read_member_list(memory, report, observation, others)
+    elif observation.source == METRICS:
+        found = _read_metrics(memory, replace(report, lacks_ssh_session=False), observation)
+    elif observation.source == SESSION_LIMIT:
+        found = memory, replace(report, lacks_ssh_session=True)
+    elif observation.source == CERTIFICATE:
+        found = _read_certificate(memory, report, observation)
+    elif observation.source == DATA_HASH:
+        found = _read_data_hash(memory, report, observation)
+    elif observation.source == LOG_END:
+        end = parse(LogEnd, observation.text)
+        found = None if end is None else (memory, with_log_end(report, end, observation))
+    return Reading(memory, report, is_malformed=True) if found is None else Reading(*found)
+
+
+def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> Reading[EtcdMemory]:
+    memory, report = replace(memory, link_bytes=()), replace(report, timed_out=None) if report.timed_out else report
+    change = parse(ConnectionChange, observation.text)
+    if change is None or not change.source:
+        return Reading(memory, report)
+    if report.conditions and change.cause not in {*WITH_LOG, Cause.NONE}:
+        report = replace(report, conditions=())
+    return _with_pace(memory, report, change)
+
+
+def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChange) -> Reading[EtcdMemory]:
+    capabilities = replace(
+        CAPABILITIES,
+        status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
+        contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
+        slowdown=change.slowdown,
+        tool=change.tool,
+    )
+    return Reading(replace(memory, slowdown=change.slowdown), report, capabilities)
+
+
+def _read_member_list(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> _Read:
+    listed = parse(MemberList, observation.text)
+    if listed is None or not listed.members or not listed.header.member_id.strip("0"):
+        return None
+    known = memory if memory.listed.members else _with_latest_list(others, listed.header) or memory
+    listed = listed.identified(known.listed)
+    memory = replace(memory, listed=listed, listed_ns=observation.received_ns)
+    if not _is_before_start(listed, listed.header.member_id):
+        memory, report = _identified(memory, report, listed.header)
+    members = tuple(
+        ListedMember(member.node_id, member.address, hexadecimal(member.id), member.is_learner, member.is_started)
+        for member in sorted(listed.members, key=lambda member: member.node_id)
+    )
+    if report.hides_members is not listed.is_partial:
+        report = replace(report, hides_members=listed.is_partial)
+    last = report.members
+    is_known = last is not None and last.value == members and last.observation.epoch == observation.epoch
+    return memory, report if is_known else replace(report, members=Sourced(members, observation))
+
+
+def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
+    """Return the memory with the latest member list of the cluster that sent `header`."""
+    found = [
+        memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
+    ]
+    return max(found, key=lambda memory: memory.listed_ns, default=None)
+
+
+def _is_before_start(listed: MemberList, member_id: str) -> bool:
+    """Return whether a list does not have the name of a member yet."""
+    member = listed.find(member_id)
+    return member is not None and not member.is_started
+
+
+def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader) -> tuple[EtcdMemory, MemberReport]:
+    """Return both with the member that sent `header`. The report of another node is dropped."""
+    member = memory.listed.find(header.member_id)
+    # A member keeps its name after it was removed.
+    known = report.node if memory.member_id == header.member_id else None
+    node = member.node_id if member is not None else known or hexadecimal(header.member_id)
+    if memory.member_id != header.member_id:
+        memory = EtcdMemory(
+            header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms, slowdown=memory.slowdown
+        )
+    if report.node not in (None, node):
+        report = MemberReport(certificate=report.certificate)
+    cluster_id = hexadecimal(header.cluster_id)
+    is_same = (report.node, report.cluster_id) == (node, cluster_id)
+    return memory, report if is_same else replace(report, node=node, cluster_id=cluster_id)
+
+
+def _read_status(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> _Read:
+    timed, at_ns = parse(TimedStatus, observation.text), observation.received_ns
+    if timed is None:
+        return None
+    response = timed.response
+    if response is None:
+        return memory, replace(report, timed_out=observation)
+    own_id, report = response.header.member_id, replace(report, conditions=()) if report.conditions else report
+    if not own_id.strip("0"):
+        return None
+    if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
+        if latest.listed.find(own_id) is None and memory.member_id != own_id:
+            return memory, report  # the list is from before it was added
+        memory = replace(memory, listed=latest.listed, listed_ns=latest.listed_ns)
+    if _is_before_start(memory.listed, own_id):
+        return memory, report
+    memory, report = _identified(memory, report, response.header)
+    names, term = memory.listed.names(), int(response.raft_term)
+    if (response.leader, term) != (memory.leader_id, report.present_term):
+        memory = replace(memory, leader_id=response.leader, leader_ns=at_ns)
+        report = replace(report, contacts=None, statuses=() if term < (report.present_term or 0) else report.statuses)
+    has_leader = response.leader != "0"
+    status = MemberStatus(
+        after_ns=_before(at_ns, timed.took_ms),
+        at_ns=at_ns,
+        role=response.role,
+        term=term,
+        leader=(names.get(response.leader) or hexadecimal(response.leader)) if has_leader else None,
+        has_leader=has_leader,
+        commit_index=int(response.raft_index),
+        applied_index=int(response.raft_applied_index),
+        revision=int(response.header.revision),
+        alarms=tuple(response.alarms(names)),
+        delay_ms=_delay_ms(timed.took_ms, timed.connect_ms),
+        version=response.version,
+    )
+    return replace(memory, connect_ms=timed.connect_ms), with_status(report, status, observation)
+
+
+def _before(at_ns: int, duration_ms: float) -> int:
+    return max(0, at_ns - round(duration_ms * 1e6))
+
+
+def _delay_ms(took_ms: float, connect_ms: float) -> float:
+    return max(0.0, took_ms - 2 * connect_ms)
+
+
+def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    scrape, at_ns = parse(Scrape, observation.text), observation.received_ns
+    if scrape is None:
+        return None
+    report = _with_uptime(report, scrape, observation)
+    version = "" if report.status is None else report.status.value.version
+    since_ns = links = links_since_ns = None
+    if scrape.interval_ms is None:
+        memory, report = replace(memory, contacts={}, link_bytes=()), replace(report, contacts=None)
+    else:
+        since_ns = _before(at_ns, scrape.interval_ms)
+        memory = _with_contacts(memory, scrape, since_ns, at_ns)
+        report = replace(report, contacts=Sourced(_expected_contacts(memory), observation))
+        if report.measured is not None and report.measured.epoch == observation.epoch:
+            interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
+            period_ns = memory.slowdown * METRICS_PERIOD_NS
+            memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval, period_ns))
+            links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
+    syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
+    round_trips = metrics.round_trips_ms(scrape)
+    names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
+    if round_trips:
+        known = {peer: trip for peer, trip in report.round_trips.items() if peer in names}
+        known |= {
+            peer: next_round_trip(known.get(peer), round_trips[peer], observation)
+            for peer in names
+            if peer in round_trips
+        }
+        report = replace(report, round_trips=known)
+        # Without Raft messages from a peer, a value can be an old one.
+        received = scrape.by_member(metrics.RECEIVED)
+        round_trips = {peer: ms for peer, ms in round_trips.items() if received.get(peer)}
+    measurement = Measurement(
+        at_ns=at_ns,
+        since_ns=since_ns,
+        delay_ms=_delay_ms(scrape.took_ms, memory.connect_ms),
+        pending=scrape.count(metrics.PENDING),
+        failed=scrape.count(metrics.FAILED),
+        syncs=syncs,
+        sync_ms=1000 * scrape.values.get(metrics.SYNC_SECONDS, 0) / syncs if syncs else None,
+        writes=metrics.disk_writes(scrape),
+        late_heartbeats=scrape.count(metrics.LATE_HEARTBEATS),
+        sent_bytes=min(raft_bytes(scrape, version), MAX_INT64),
+        links=links,
+        links_since_ns=links_since_ns,
+        size_bytes=scrape.count(metrics.SIZE) or None,
+        used_bytes=scrape.count(metrics.USED) or None,
+        quota_bytes=scrape.count(metrics.QUOTA) or None,
+        is_defragmenting=scrape.count(metrics.DEFRAGMENTING) > 0,
+        is_receiving_snapshot=any(scrape.by_member(metrics.RECEIVING_SNAPSHOT).values()),
+        round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
+        snapshot_ms=1000 * scrape.values.get(metrics.SNAPSHOT_SECONDS, 0) / snapshots if snapshots else None,
+    )
+    return memory, with_measurement(report, replace(measurement, **metrics.fields_of(scrape)), observation)
+
+
+def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:
+    """Return the report with the start of the process, and without what an earlier process has reported."""
+    at_ns, known = observation.received_ns, report.started_ns
+    started_ns = None if scrape.uptime_s is None else _before(at_ns, 1000 * scrape.uptime_s)
+    if scrape.has_restarted:
+        restart = Restart(
+            after_ns=at_ns if report.measured is None else report.measured.received_ns,
+            old_uptime_ns=None if known is None else known.at_ns - known.value,
+            new_uptime_ns=None if started_ns is None else at_ns - started_ns,
+        )
+        # The metrics show a restart only after the new process has sent its first statuses.
+        own = tuple(status for status in report.statuses if status.after_ns > (started_ns or at_ns) + NS)
+        report = replace(report, statuses=own, measurements=(), data_hashes=(), started_ns=None, uptime=None)
+        report = replace(report, round_trips={}, restart=Sourced(restart, observation))
+    elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
+        started_ns = min(known.value, at_ns)
+    if started_ns is None:
+        return report
+    uptime = Uptime(f"{(at_ns - started_ns) // NS}s")
+    return replace(report, started_ns=Sourced(started_ns, observation), uptime=Sourced(uptime, observation))
+
+
+def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int) -> EtcdMemory:
+    received = scrape.by_member(metrics.RECEIVED)
+    no_contact = Contact(quiet_ns=max(since_ns, memory.listed_ns))
+    peers = [member.id for member in memory.listed.members if member.id != memory.member_id]
+    contacts = {peer: memory.contacts.get(peer, no_contact) for peer in peers}
+    contacts |= {peer: Contact(since_ns, at_ns) for peer in peers if received.get(hexadecimal(peer))}
+    return replace(memory, contacts=contacts)
+
+
+def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
+    """Return the contacts between the leader and the others, by name. Followers send each other nothing."""
+    names = memory.listed.names()
+    return {
+        names[peer_id]: replace(contact, quiet_ns=max(contact.quiet_ns or 0, memory.leader_ns))
+        for peer_id, contact in memory.contacts.items()
+        if memory.leader_id in (memory.member_id, peer_id)
+    }
+
+
+def _read_certificate(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    text = observation.text
+    if not is_count(text) or int(text) > LAST_TIME_S:
+        return None
+    return memory, replace(report, certificate=Sourced(Certificate(int(text)), observation))
+
+
+def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    found = parse(DataHashResponse, observation.text)
+    revision = None if found is None else found.revision or parse(int, found.response.header.revision)
+    if found is None or revision is None or not 0 < revision <= MAX_INT64:
+        return None
+    data_hash = DataHash(str(found.response.hash), revision, found.response.compact_revision, found.comparison)
+    data_hashes = (*report.data_hashes[1 - _KEPT_DATA_HASHES :], Sourced(data_hash, observation))
+    return memory, replace(report, data_hashes=data_hashes)
+
+
+READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read, programs=advice_programs)

@@ -1,0 +1,244 @@
+"""The route to a member that this machine connects to itself."""
+
+import asyncio
+import contextlib
+import socket
+import ssl
+import time
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.observation import Cause, ToolAccess
+from helios_desktop.core.sources.net.address import (
+    WILDCARD_HOSTS,
+    Address,
+    AddressError,
+    socket_address,
+    split_location,
+)
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.streams import certificate_of, open_stream
+from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
+from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
+from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
+from helios_desktop.core.system.portable import IS_LINUX
+from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.etcd.live.etcdctl import etcdctl_options
+from helios_desktop.etcd.live.node_log import LogRequest, NodeLog, read_here
+from helios_desktop.etcd.live.responses import Member, split_url
+
+_HANDSHAKE_TIMEOUT_S: Final = 3.0
+_NEW_STREAM_S: Final = 5.0
+"""A stream that is older has passed the handshake, so TLS is not why it ended."""
+TLS_PAUSE_S: Final = 5.0
+"""How long a failure of TLS stands unless the files change. A member logs each failed handshake."""
+
+
+@dataclass(frozen=True)
+class DirectStream:
+    """A `Stream` of a `DirectRoute`."""
+
+    may_carry_secrets: bool
+    find_cause: Callable[[BaseException | None], Awaitable[Failure]]
+
+    async def explain(self, error: BaseException | None) -> Failure:
+        """See `Stream`."""
+        return await self.find_cause(error)
+
+
+class _TlsFailure(NamedTuple):
+    failure: Failure
+    context: ssl.SSLContext | None
+    until_s: float
+
+
+class DirectRoute:
+    """A `Route` that connects over TCP, through an HTTP proxy, or to a unix socket."""
+
+    keeps_streams = False
+
+    def __init__(self, endpoint: Endpoint) -> None:
+        self._endpoint = endpoint
+        self._address = endpoint.address
+        self._tls = endpoint.tls
+        self._tls_failures: dict[Address, _TlsFailure] = {}
+
+    async def prepare(self) -> None:
+        """Do nothing."""
+
+    def retry_now(self) -> None:
+        """Do nothing."""
+
+    def skip_backoff(self) -> None:
+        """Do nothing."""
+
+    async def open_api(self, protocol: asyncio.Protocol) -> DirectStream:
+        """See `Route`."""
+        return await self._open(self._address, protocol, HTTP_2)
+
+    def metrics_ports(self) -> Sequence[Address]:
+        """Return the port that the user has set, or else the client port and the metrics ports of all distributions."""
+        address, chosen = self._address, self._endpoint.metrics_port
+        host = "localhost" if address.is_socket else address.host
+        ports = (
+            (MetricsPort(chosen, is_encrypted=True), MetricsPort(chosen, is_encrypted=False))
+            if chosen
+            else METRICS_PORTS
+        )
+        others = [
+            Address("https" if is_encrypted else "http", host, port, source=address.source)
+            for port, is_encrypted in ports
+            if address.is_encrypted or not is_encrypted
+        ]
+        return others if chosen else (address, *others)
+
+    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> DirectStream:
+        """See `Route`."""
+        return await self._open(port, protocol, HTTP_1)
+
+    async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> DirectStream:
+        context = None
+        try:
+            context = self._tls.context(alpn) if address.is_encrypted else None
+            known = self._tls_failures.get(address)
+            if known is not None and known.context is context and time.monotonic() < known.until_s:
+                raise CallError(known.failure)
+            transport = await open_stream(address, protocol, context, self._tls.name_of(address))
+        except CONNECT_ERRORS as error:
+            raise CallError(self._remember(await diagnose(error, address, self._tls), address, context)) from None
+        opened_s = time.monotonic()
+
+        async def explain(error: BaseException | None) -> Failure:
+            failure = None
+            if time.monotonic() - opened_s < _NEW_STREAM_S:
+                failure = await diagnose_closed(address, self._tls, alpn)
+            failure = failure or failure_of_error(
+                error if isinstance(error, OSError) else ConnectionResetError(), address
+            )
+            return self._remember(failure, address, context)
+
+        is_private = address.is_encrypted or _stays_on_this_machine(address, transport)
+        return DirectStream(is_private or self._endpoint.allows_plain_text, explain)
+
+    def _remember(self, failure: Failure, address: Address, context: ssl.SSLContext | None) -> Failure:
+        if failure.cause is Cause.TLS:
+            self._tls_failures[address] = _TlsFailure(failure, context, time.monotonic() + TLS_PAUSE_S)
+        return failure
+
+    async def measure_connect(self, timeout_s: float) -> float | None:
+        """Return how many seconds a TCP handshake takes, which the system completes without the member's process.
+
+        Return None if there is a proxy. Raises `CallError`.
+        """
+        if proxy_of(self._address) is not None:
+            return None
+        since_s = time.perf_counter()
+        try:
+            async with patient_timeout(timeout_s):
+                transport = await open_stream(self._address, asyncio.Protocol())
+        except CONNECT_ERRORS as error:
+            raise CallError(failure_of_error(error, self._address)) from None
+        transport.abort()
+        return time.perf_counter() - since_s
+
+    async def read_certificate_expiry(self) -> int | None:
+        """Read the expiry in a new handshake, because the open connection can be older than the certificate."""
+        address, tls = self._address, self._tls
+        if not address.is_encrypted:
+            return None
+        try:
+            async with patient_timeout(_HANDSHAKE_TIMEOUT_S):
+                transport = await open_stream(address, asyncio.Protocol(), tls.context(HTTP_2), tls.name_of(address))
+        except CONNECT_ERRORS as error:
+            if verify_failure(error) is VerifyFailure.EXPIRED:
+                return 0
+            raise CallError(failure_of_error(error, address)) from None
+        certificate = certificate_of(transport)
+        transport.abort()
+        return None if certificate is None else certificate.expires_s
+
+    async def read_log(self, request: LogRequest) -> NodeLog:
+        """See `Route`."""
+        return await read_here(request) if has_log_here(self._address) else NodeLog()
+
+    def addresses_of(self, member: Member) -> Sequence[Address]:
+        """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
+        peers = _addresses(member.peer_urls)
+        is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)
+        return [
+            address
+            for address in _addresses(member.client_urls)
+            if address.is_encrypted is self._address.is_encrypted and (is_local or not address.is_socket)
+        ]
+
+    def tool_access(self) -> ToolAccess:
+        """See `Route`."""
+        tls = self._tls
+        return ToolAccess(
+            etcdctl_options(self._address, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
+        )
+
+    async def close(self) -> None:
+        """Do nothing: the streams belong to the client."""
+
+
+def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bool:
+    """Any name, even localhost, can belong to another machine, and a local proxy forwards to one."""
+    if address.is_socket:
+        return True
+    peer = transport.get_extra_info("peername")
+    return proxy_of(address) is None and peer is not None and Address("http", peer[0], 0).is_loopback
+
+
+def has_log_here(address: Address) -> bool:
+    """Return whether the log of this machine's etcd is that of the member at an address."""
+    return IS_LINUX and address.port in CLIENT_PORTS and _is_this_machine(address)
+
+
+def is_forwarded(address: Address, member: Member) -> bool:
+    """Return whether an address at which a member has responded is a tunnel or a forwarded port.
+
+    It is if the member advertises only other ports, or if it is a loopback address and the member runs elsewhere.
+    """
+    clients = _addresses(member.client_urls)
+    if address.is_ssh or address.is_socket or not clients:
+        return False
+    if all(client.port != address.port for client in clients):
+        return True
+    # Wherever a member runs, it can advertise loopback.
+    hosts = [url for url in (*clients, *_addresses(member.peer_urls)) if not url.is_loopback]
+    hosts = [url for url in hosts if url.host not in WILDCARD_HOSTS]
+    own_name = socket.gethostname().partition(".")[0]
+    is_here = not hosts or any(_is_this_machine(url) or url.host.partition(".")[0] == own_name for url in hosts)
+    return address.is_loopback and not is_here
+
+
+def _is_this_machine(address: Address) -> bool:
+    """Return whether the system would send to this IP address from the same one. No packet is sent."""
+    if address.host == "localhost":
+        return True
+    with contextlib.suppress(OSError, UnicodeError):
+        family, *_, target = socket.getaddrinfo(address.host, address.port, flags=socket.AI_NUMERICHOST)[0]
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect(target)
+            return bool(probe.getsockname()[0] == target[0])
+    return False
+
+
+def _addresses(urls: Iterable[str]) -> list[Address]:
+    """Return the addresses of a member's valid URLs."""
+    found = []
+    for url in urls:
+        with contextlib.suppress(AddressError):
+            address = socket_address(url, "etcd")
+            if address is None:
+                scheme, host_and_port = split_url(url)
+                host, port, _path = split_location(host_and_port)
+                address = Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, "", "etcd")
+            found.append(address)
+    return found

@@ -1,0 +1,193 @@
+"""Makes the calls of `calls.py` to one etcd member, and logs in if the member requires that."""
+
+import asyncio
+import re
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
+
+import msgspec
+from google.protobuf.json_format import MessageToDict
+from google.protobuf.message import Message
+from grpclib.const import Status
+from grpclib.exceptions import GRPCError
+
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.proxies import proxy_of, through
+from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.etcd.live.routes.route import Route
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.channel import GrpcChannel
+from helios_desktop.etcd.live.rpc.web_server import find_http_2_proxy
+
+STATUS_TIMEOUT_S: Final = 3.0
+LOGIN_TIMEOUT_S: Final = 10.0
+"""Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
+LOGIN_PAUSE_S: Final = 60.0
+MAX_LISTED: Final = 10 * MAX_MEMBERS
+"""The URLs in a member list, or the errors in a status."""
+_TOKEN: Final = re.compile("[!-~]{1,4096}")
+"""A token is sent in a header."""
+# Only the text identifies an error: some have the code UNKNOWN.
+_NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
+_NO_ROLE: Final = "permission denied"
+_WRONG_PASSWORD: Final = "authentication failed"  # noqa: S105 - an error message
+
+
+class EtcdClient:
+    """Makes calls to one member. Create it on a running event loop, and `close` it, which leaves the route open.
+
+    Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
+
+    before_login: is awaited before the password is sent, and prevents that by raising `CallError`
+    on_lost:      is called before a connection that the member has closed is replaced
+    """
+
+    def __init__(self, endpoint: Endpoint, route: Route) -> None:
+        self.before_login: Callable[[], Awaitable[None]] | None = None
+        self.on_lost: Callable[[], None] = lambda: None
+        self._endpoint = endpoint
+        self._route = route
+        self._credentials = endpoint.credentials
+        self._redactor = Redactor(endpoint.credentials.password)
+        self._token = ""
+        self._next_login_s = 0.0
+        self._logging_in = asyncio.Lock()
+        self._opening: asyncio.Task[GrpcChannel] | None = None
+
+    async def close(self) -> None:
+        """Close the connection. A later call opens a new one."""
+        opening, self._opening = self._opening, None
+        if opening is not None:
+            opening.add_done_callback(_close_opened)  # also if this task is cancelled meanwhile
+            opening.cancel()
+            await asyncio.wait({opening})
+
+    def with_own_connection(self) -> "EtcdClient":
+        """Return a client with the same login, for a long call that must outlast a timeout of the others."""
+        other = EtcdClient(self._endpoint, self._route)
+        other._token = self._token
+        other._redactor = self._redactor
+        return other
+
+    async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
+        """Return the response in the JSON mapping of protobuf, as etcd's own JSON API has it. Raises `CallError`."""
+        request, token = call.request(**fields), self._token
+        try:
+            try:
+                response = await self._call(call, request, timeout_s)
+            except GRPCError as error:
+                if not (self._credentials.has_login and _may_login_help(error.message or "", token)):
+                    raise
+                # Through a load balancer or proxy, several calls run at once. One login serves all of them.
+                async with self._logging_in:
+                    if self._token in {"", token}:
+                        await self._log_in()
+                response = await self._call(call, request, timeout_s)
+        except GRPCError as error:
+            raise CallError(find_http_2_proxy(error.message or "") or self._failure(error)) from None
+        _check_lengths(response)
+        text = msgspec.json.encode(MessageToDict(response, preserving_proto_field_name=True)).decode()
+        return self._redactor.data(text)
+
+    async def _log_in(self) -> None:
+        if self.before_login is not None:
+            await self.before_login()
+        # Each login is an entry in the Raft log, and without a quorum it fails.
+        if time.monotonic() < self._next_login_s:
+            raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))
+        self._next_login_s = time.monotonic() + LOGIN_PAUSE_S
+        self._token = ""
+        request = Call.LOGIN.request(name=self._credentials.username, password=self._credentials.password)
+        try:
+            token = MessageToDict(await self._call(Call.LOGIN, request, LOGIN_TIMEOUT_S)).get("token", "")
+        except CallError as error:
+            if error.failure.cause is Cause.PLAIN_TEXT:
+                self._next_login_s = 0.0  # nothing was sent
+            raise
+        if _TOKEN.fullmatch(token) is None:
+            raise CallError(Failure(Cause.SERVER_ERROR, "the response to the login has no valid token"))
+        self._token = token
+        self._redactor.remember(token)
+        # A member forgets its tokens when it restarts, which can happen at any time.
+        self._next_login_s -= LOGIN_PAUSE_S - LOGIN_TIMEOUT_S
+
+    async def _call(self, call: Call, request: Message, timeout_s: float) -> Message:
+        try:
+            async with patient_timeout(timeout_s):
+                connection = await self._connect()
+                return await connection.call(call, request, self._token)
+        except TimeoutError:
+            if not self._route.keeps_streams:
+                await self.close()
+            address = self._endpoint.address
+            detail = f"{address.name}: no response in time{through(proxy_of(address))}"
+            raise CallError(Failure(Cause.TIMEOUT, detail)) from None
+
+    async def _connect(self) -> GrpcChannel:
+        """Return the open connection, or a new one. A timeout of the caller does not end the attempt.
+
+        Its result then goes to the next call.
+        """
+        opening = self._opening
+        if opening is not None and opening.done() and not opening.exception() and opening.result().is_lost:
+            self.on_lost()
+            await self.close()
+        opening = self._opening
+        if opening is None:
+            opening = self._opening = asyncio.create_task(self._open(), name="connect to etcd")
+        if not opening.done():
+            await asyncio.wait({opening})
+        if opening.cancelled():
+            raise TimeoutError  # that of another call
+        if opening.exception() and self._opening is opening:
+            self._opening = None
+        return opening.result()
+
+    async def _open(self) -> GrpcChannel:
+        address = self._endpoint.address
+        connection = GrpcChannel(
+            address.host_and_port.encode("ascii", "replace").decode(), is_encrypted=address.is_encrypted
+        )
+        try:
+            await connection.open(self._route)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+    def _failure(self, error: GRPCError) -> Failure:
+        text = error.message or error.status.name
+        detail = self._redactor.detail(text)
+        if _NEEDS_LOGIN.search(text) or _WRONG_PASSWORD in text:
+            return Failure(Cause.BAD_CREDENTIALS, detail)
+        if _NO_ROLE in text:
+            return Failure(Cause.NOT_ADMIN, detail)
+        if error.status is Status.UNIMPLEMENTED or "content-type" in text:
+            return Failure(Cause.NOT_FOUND, detail)
+        if "has been compacted" in text:
+            return Failure(Cause.SERVER_ERROR, detail, diagnosis=Diagnosis.REVISION_COMPACTED)
+        return Failure(Cause.SERVER_ERROR, detail)
+
+
+def _may_login_help(error: str, token: str) -> bool:
+    # Without a token, the user is the one in the client certificate.
+    return _NEEDS_LOGIN.search(error) is not None or (_NO_ROLE in error and not token)
+
+
+def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
+    if not opening.cancelled() and opening.exception() is None:
+        opening.result().close()
+
+
+def _check_lengths(response: Message) -> None:
+    """Raise `CallError` if a list is too long. An item can have two bytes, and converting it takes far longer."""
+    members, errors = getattr(response, "members", ()), getattr(response, "errors", ())
+    if len(members) > MAX_MEMBERS:
+        raise CallError(Failure(Cause.SERVER_ERROR, f"the member list has more than {MAX_MEMBERS} members"))
+    if len(errors) + sum(len(member.clientURLs) + len(member.peerURLs) for member in members) > MAX_LISTED:
+        raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {MAX_LISTED} URLs or errors"))

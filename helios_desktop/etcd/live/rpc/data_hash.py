@@ -1,0 +1,28 @@
+"""Asks a member for the hash of its data, with which members are compared."""
+
+from typing import Final
+
+from helios_desktop.core.model.observation import Diagnosis
+from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.client import EtcdClient
+
+DATA_HASH_TIMEOUT_S: Final = 600.0
+
+
+async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
+    """Return the text of the observation with the hash at a revision, or at the latest one if that has been compacted.
+
+    The member reads its whole database for that, so the call has a connection of its own. Raises `CallError`.
+    """
+    client = shared.with_own_connection()
+    try:
+        text = await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S, revision=revision)
+    except CallError as error:
+        if not revision or error.failure.diagnosis is not Diagnosis.REVISION_COMPACTED:
+            raise
+        # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
+        revision, text = 0, await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)
+    finally:
+        await client.close()
+    return f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}'

@@ -1,0 +1,502 @@
+"""Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
+
+Status and metrics are read independently, because each can hang while the other responds. If neither does, a TCP
+handshake shows whether the machine is there. `SessionOptions.pace` multiplies both periods.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Diagnosis,
+    Kind,
+    Observation,
+    Phase,
+    ToolAccess,
+    connection_observation,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.retry import needs_user
+from helios_desktop.core.sources.source import DataPosition, SessionOptions
+from helios_desktop.core.system.tasks import run_until_first_end
+from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.etcd.live.certificate_watch import CertificateWatch
+from helios_desktop.etcd.live.etcdctl import with_user
+from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
+from helios_desktop.etcd.live.log_end import LOG_END
+from helios_desktop.etcd.live.log_watch import LogWatch
+from helios_desktop.etcd.live.members import MemberFinder, may_list_differ
+from helios_desktop.etcd.live.metrics import Metrics, scrape_of
+from helios_desktop.etcd.live.responses import (
+    CERTIFICATE,
+    DATA_HASH,
+    MEMBER_LIST,
+    METRICS,
+    METRICS_PERIOD_NS,
+    PACE,
+    SESSION_LIMIT,
+    STATUS,
+    STATUS_PERIOD_NS,
+    MemberList,
+    StatusResponse,
+    hexadecimal,
+    parse,
+    sender_of,
+)
+from helios_desktop.etcd.live.routes.choice import open_route
+from helios_desktop.etcd.live.routes.direct import is_forwarded
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.etcd.live.rpc.data_hash import hash_data
+from helios_desktop.etcd.live.scraper import Scraper
+
+METRICS_OFFSET_NS: Final = NS // 20
+"""The metrics are read after the status, which would otherwise wait for them."""
+PROBE_AFTER_S: Final = 1.0
+"""If a status takes longer, a handshake is tried meanwhile."""
+PROBE_TIMEOUT_S: Final = 1.5
+SLOW_MS: Final = 100.0
+"""If a status takes this much longer than two handshakes, the network is measured again."""
+MEASURE_PERIOD_NS: Final = 10 * NS
+"""A member with TLS logs each handshake that is not completed."""
+FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
+MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
+"""If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
+_PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
+_MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
+_MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
+
+_log = logging.getLogger(__name__)
+
+
+class _Link:
+    """All that is connected to one address."""
+
+    def __init__(self, endpoint: Endpoint, may_try: Callable[[], bool]) -> None:
+        self.route = open_route(endpoint)
+        self.client = EtcdClient(endpoint, self.route)
+        self.scraper = Scraper(self.route)
+        self.finder = MemberFinder(endpoint, self.route, may_try)
+
+    async def aclose(self) -> None:
+        # A session that was stopped can also be cancelled meanwhile. Then the rest must be closed, too.
+        async with contextlib.AsyncExitStack() as stack:
+            for part in (self.route, self.scraper, self.client):
+                stack.push_async_callback(part.close)
+
+
+class EtcdSession:
+    """Watches one member. All methods must be called on the event loop of `run`."""
+
+    def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
+        """Prepare a session; `run` connects."""
+        self._name = options.name
+        self._endpoint = endpoint
+        self._on_observation = options.on_observation
+        self._on_members = options.on_members
+        self._node = options.node
+        self._earlier = options.earlier
+        """None as soon as the server has proved to be of that cluster."""
+        self._may_try = options.may_try
+        self._now_ns = options.now_ns
+        self._phase_ns = options.phase_ns
+        self._pace = options.pace
+        self._slowdown = options.pace.promised
+        """As the fold knows it."""
+        self._epoch = options.epoch
+        self._phase = Phase.IDLE
+        self._cause = Cause.NONE
+        self._has_worked = False
+        self._has_status = False
+        """Whether the last request for a status got a response."""
+        self._is_prepared = False
+        self._tool: ToolAccess | None = None
+        self._member_id = member_behind(endpoint.address)
+        """The ID of the member that responded last, "" before that."""
+        self._is_behind_front = bool(self._member_id)
+        self._members = MemberList()
+        self._members_text: str | None = None
+        self._listed_at: StatusResponse | None = None
+        """The status before `_members` was read; None if the list can change without an entry in the log."""
+        self._unlisted_polls = 0
+        self._metrics: Metrics | None = None
+        self._metrics_ns = 0
+        """When `_metrics` arrived."""
+        self._responded_ns = 0
+        """When a request for metrics last got a response, even if it was not observed."""
+        self._next_metrics_ns = 0
+        self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
+        self._certificate = CertificateWatch(self._name, self._now_ns)
+        self._connect_ms: float | None = None
+        self._measured_ns = 0
+        self._link: _Link | None = None
+        self._log_watch = LogWatch(self._now_ns, partial(self._emit, LOG_END))
+        self._is_settled = asyncio.Event()
+        """Set after each status but the first of a connection: other servers that the user named may be members."""
+        self._is_stopping = False
+        self._was_closed = asyncio.Event()
+        self._wake_up = asyncio.Event()
+
+    async def run(self) -> None:
+        """Poll until cancelled or stopped."""
+        if self._phase is Phase.IDLE:
+            self._announce(Phase.CONNECTING)
+        while not self._is_stopping:
+            async with contextlib.aclosing(_Link(self._endpoint, self._may_try)) as link:
+                self._link = link
+                link.client.on_lost = self._log_watch.on_closed
+                link.client.before_login = partial(self._confirm_earlier_member, link)
+                try:
+                    await run_until_first_end(
+                        self._poll_statuses(link),
+                        self._poll_metrics(link),
+                        self._find_members(link),
+                        self._log_watch.run(link.route),
+                        self._until_closed(),
+                    )
+                finally:
+                    self._link = None
+
+    async def _until_closed(self) -> None:
+        """Return when the user disconnects, so that no login or question outlasts that."""
+        await self._was_closed.wait()
+        self._was_closed.clear()
+
+    async def read_position(self) -> DataPosition:
+        """Return how far the member's data is. Raises `CallError`."""
+        status = _parsed_status(await self._live_client().read(Call.STATUS))
+        return DataPosition(int(status.header.revision), int(status.raft_index), int(status.raft_applied_index))
+
+    async def read_data_hash(self, revision: int, comparison: int) -> None:
+        """Observe the result of `hash_data`. Raises `CallError`."""
+        self._observe(DATA_HASH, await hash_data(self._live_client(), revision, comparison))
+
+    def _live_client(self) -> EtcdClient:
+        if self._link is None or self._phase is not Phase.LIVE:
+            raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
+        if self._is_behind_front:
+            raise CallError(Failure(Cause.UNREACHABLE, "a load balancer or proxy chooses the member"))
+        return self._link.client
+
+    def reconnect_now(self) -> None:
+        """Poll now, also after a rejection."""
+        if self._phase is not Phase.LIVE and not self._is_stopping:
+            self._announce(Phase.CONNECTING, Failure(Cause.ASKED))
+            if self._link is not None:
+                self._link.route.retry_now()
+            self._wake_up.set()
+
+    def skip_backoff(self) -> None:
+        """Poll now. Even during a backoff, the route can have a login that was refused, and that is not repeated."""
+        if self._link is not None:
+            self._link.route.skip_backoff()
+        self._wake_up.set()
+
+    def disconnect(self) -> None:
+        """Stop polling until `reconnect_now`."""
+        if self._phase is not Phase.CLOSED:
+            self._announce(Phase.CLOSED, Failure(Cause.ASKED))
+            self._was_closed.set()
+
+    def stop(self) -> None:
+        """Stop polling permanently."""
+        self._is_stopping = True
+        self.disconnect()
+        self._wake_up.set()
+
+    @property
+    def _is_polling(self) -> bool:
+        return self._phase not in (Phase.CLOSED, Phase.REJECTED)
+
+    def _schedule_poll(self, period_ns: int, offset_ns: int = 0) -> float:
+        """Return the seconds until the next poll, and announce a new pace first, so that the poll is not overdue.
+
+        All members are polled at the same time, so that their indices can be compared.
+        """
+        if self._slowdown != self._pace.promised:
+            self._slowdown = self._pace.promised
+            change = ConnectionChange(self._phase, slowdown=self._slowdown, tool=self._tool)
+            text = msgspec.json.encode(change).decode()
+            self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.SENT, text, PACE))
+        period_ns *= self._pace.slowdown
+        return (period_ns - (self._now_ns() - self._phase_ns - offset_ns) % period_ns) / NS
+
+    def _ms_since(self, since_ns: int) -> float:
+        return round((self._now_ns() - since_ns) / 1e6, 1)
+
+    async def _poll_statuses(self, link: _Link) -> None:
+        while not self._is_stopping:
+            if self._is_polling:
+                try:
+                    self._is_prepared = False
+                    await link.route.prepare()
+                    self._is_prepared = True
+                    await self._poll_status(link)
+                except CallError as error:
+                    self._on_failure(error.failure)
+            await self._wait_for_next_status()
+
+    async def _wait_for_next_status(self) -> None:
+        self._wake_up.clear()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS)):
+                await self._wake_up.wait()
+
+    async def _poll_status(self, link: _Link) -> None:
+        had_status, self._has_status = self._has_status, False
+        text, took_ms = await self._read_status(link)
+        status = None if text is None else _parsed_status(text)
+        is_first = self._phase is not Phase.LIVE
+        if status is not None:
+            if self._earlier is not None and hexadecimal(status.header.cluster_id) != self._earlier.cluster_id:
+                raise CallError(Failure(Cause.OTHER_CLUSTER, "its cluster ID is another one"))
+            self._earlier = None
+            self._member_id = status.header.member_id
+        if is_first:
+            # Each connection begins with the member list, which has the names.
+            since_ns = self._now_ns()
+            members = await self._read_first_members(link, status)
+            if not self._is_polling:
+                return
+            self._epoch += 1
+            self._has_worked = True
+            self._tool = with_user(link.route.tool_access(), self._endpoint.credentials.username)
+            self._announce(Phase.LIVE)
+            self._observe(MEMBER_LIST, members)
+            took_ms += self._ms_since(since_ns)
+        response = "" if text is None else f',"response":{text}'
+        network = "" if self._connect_ms is None else f',"connect_ms":{self._connect_ms}'
+        self._observe(STATUS, f'{{"took_ms":{round(took_ms, 1)}{network}{response}}}')
+        self._has_status = status is not None
+        self._note_for_log(Cause.NONE if self._has_status else Cause.STATUS_TIMED_OUT)
+        if not is_first:
+            self._observe(MEMBER_LIST, await self._read_members(link, status))
+        if had_status or status is None:
+            self._is_settled.set()
+        is_slow = took_ms > SLOW_MS + 2 * (self._connect_ms or 0)
+        if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
+            await self._probe(link)
+        if not self._is_behind_front:
+            self._observe(CERTIFICATE, await self._certificate.read_if_due(link.route))
+
+    async def _confirm_earlier_member(self, link: _Link) -> None:
+        """Raise `CallError` unless the metrics name the member that had this address. Nothing else needs no login."""
+        if self._earlier is None:
+            return
+        scraper = Scraper(link.route)
+        try:
+            await scraper.read(self._earlier.member_id)
+        except CallError:
+            raise CallError(Failure(Cause.OTHER_CLUSTER, "it needs a login, and has no metrics with that ID")) from None
+        finally:
+            await scraper.close()
+
+    async def _call(self, link: _Link, call: Call, timeout_s: float = STATUS_TIMEOUT_S) -> tuple[str, float]:
+        """Return the member's response, and how many milliseconds it took. Raises `CallError`."""
+        if self._is_behind_front:
+            text, took_s = await read_from(link.client, call, self._member_id)
+            return text, 1000 * took_s
+        since_ns = self._now_ns()
+        return await link.client.read(call, timeout_s), self._ms_since(since_ns)
+
+    async def _read_status(self, link: _Link) -> tuple[str | None, float]:
+        """Return a status as `_call` does; None if it timed out although the metrics respond."""
+        since_ns = self._now_ns()
+        reading = asyncio.create_task(self._call(link, Call.STATUS))
+        connect_failure: Failure | None = None
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with patient_timeout(PROBE_AFTER_S):
+                    await asyncio.wait({reading})
+            if not reading.done() and not self._do_metrics_respond:
+                probing = asyncio.create_task(self._probe(link))
+                try:
+                    await asyncio.wait({reading})
+                    connect_failure = await probing if reading.exception() else None
+                finally:
+                    probing.cancel()
+            return await reading
+        except CallError as error:
+            if error.failure.cause is Cause.UNREACHABLE and self._phase is Phase.LIVE:
+                # The member closed the connection. A new one shows whether it still runs.
+                return await self._call(link, Call.STATUS)
+            if error.failure.cause is not Cause.TIMEOUT:
+                raise
+            if self._do_metrics_respond:
+                return None, self._ms_since(since_ns)
+            raise CallError(connect_failure or await self._probe(link) or error.failure) from None
+        finally:
+            if reading.cancel():  # if this task was cancelled itself
+                await asyncio.gather(reading, return_exceptions=True)
+
+    @property
+    def _do_metrics_respond(self) -> bool:
+        return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS * self._slowdown + NS // 2
+
+    async def _probe(self, link: _Link) -> Failure | None:
+        """Measure a handshake. Return what it means if the member does not respond; None if that is unknown."""
+        self._measured_ns = self._now_ns()
+        try:
+            took_s = await link.route.measure_connect(PROBE_TIMEOUT_S)
+        except CallError as error:
+            return None if self._is_behind_front else error.failure
+        if took_s is None:
+            return None
+        self._connect_ms = round(1000 * took_s, 1)
+        return Failure(Cause.NO_RESPONSE, f"{self._endpoint.address.name}: no response in time")
+
+    async def _poll_metrics(self, link: _Link) -> None:
+        while True:
+            await asyncio.sleep(self._schedule_poll(METRICS_PERIOD_NS, METRICS_OFFSET_NS))
+            is_due = self._now_ns() >= self._next_metrics_ns and self._cause in _MAY_HAVE_METRICS
+            if self._is_polling and self._is_prepared and is_due:
+                await self._read_metrics(link)
+
+    async def _read_metrics(self, link: _Link) -> None:
+        try:
+            # After a failure, another member may run at this address.
+            is_same_member = self._phase is Phase.LIVE or self._is_behind_front
+            member_id = hexadecimal(self._member_id) if is_same_member else ""
+            response = await link.scraper.read(member_id if self._earlier is None else self._earlier.member_id)
+        except CallError as error:
+            if self._has_status and error.failure.cause is not Cause.TIMEOUT:
+                _log.info("%s: no metrics (%s)", self._name, error)
+                if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
+                    self._observe(SESSION_LIMIT, "{}")
+                await link.scraper.close()
+                self._next_metrics_ns = self._now_ns() + self._search_pause_ns
+                self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)
+            return
+        self._responded_ns, self._search_pause_ns = self._now_ns(), FIRST_SEARCH_PAUSE_NS
+        if self._phase is Phase.LIVE and is_same_member:
+            took_ms, interval_ms = round(1000 * response.took_s, 1), self._ms_since(self._metrics_ns)
+            scrape = scrape_of(
+                self._metrics, response.metrics, took_ms=took_ms, interval_ms=interval_ms, now_s=response.time_s
+            )
+            self._metrics, self._metrics_ns = response.metrics, self._responded_ns
+            self._observe(METRICS, msgspec.json.encode(scrape).decode())
+
+    async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
+        """Return the member list at the beginning of a connection, and find out whether the address is a front."""
+        self._members_text, self._next_metrics_ns = None, 0
+        self._certificate.make_due()
+        self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
+        members = await self._read_members(link, status)
+        if status is None or self._is_behind_front or link.finder.is_own_address(self._members, self._member_id):
+            return members
+        self._is_behind_front = await link.finder.is_front(link.client)
+        if not self._is_behind_front:
+            return members
+        self._members_text = None
+        return await self._read_members(link, status)
+
+    async def _read_members(self, link: _Link, status: StatusResponse | None) -> str:
+        """Return the member list if it has changed, otherwise ""."""
+        if status is not None and status.is_learner:
+            return ""  # it refuses this call
+        self._unlisted_polls += 1
+        is_due = status is not None and may_list_differ(self._listed_at, status, self._unlisted_polls)
+        if self._members_text is not None and not is_due:
+            return ""
+        try:
+            text, _took_ms = await self._call(link, Call.MEMBER_LIST, PROBE_TIMEOUT_S)
+        except CallError as error:
+            if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _PASSING:
+                return ""  # the next status shows whether the member is lost
+            raise
+        self._listed_at, self._unlisted_polls = status, 0
+        if status is not None and not sender_of(text):
+            # What has been seen changes without an entry in the log. Only the first session knows it.
+            self._listed_at = None
+            text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
+        self._members = parse(MemberList, text) or MemberList()
+        # The header has the term, which changes; only the members matter.
+        members = text.partition('"members"')[2]
+        is_new = members != self._members_text
+        self._members_text = members
+        return text if is_new else ""
+
+    async def _find_members(self, link: _Link) -> None:
+        """Pass on the addresses of the members. Return when the session should move to the member's own address."""
+        while True:
+            await self._is_settled.wait()
+            self._is_settled.clear()
+            if member_behind(self._endpoint.address) or not self._members.members:
+                continue
+            own_id = self._member_id or self._members.header.member_id
+            found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
+            names = self._members.names()
+            if found and self._phase is Phase.LIVE:
+                self._on_members(
+                    {names.get(member_id) or hexadecimal(member_id): address for member_id, address in found.items()}
+                )
+            if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
+                self._endpoint, self._is_behind_front = replace(self._endpoint, address=own_address), False
+                return
+
+    def _on_failure(self, failure: Failure) -> None:
+        if not self._is_polling:
+            return  # it was disconnected while the request was running
+        member = self._members.find(self._member_id)
+        if failure.cause in _MAY_BE_TUNNEL and member is not None and not self._is_behind_front:
+            is_tunnel = is_forwarded(self._endpoint.address, member)
+            failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT if is_tunnel else failure.diagnosis)
+        # If the address has worked, it is not wrong: one odd response must not end the polling.
+        is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
+        is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd
+        self._announce(Phase.REJECTED if is_final else Phase.BACKOFF, failure)
+        self._note_for_log(failure.cause)
+
+    def _note_for_log(self, cause: Cause) -> None:
+        member = self._members.find(self._member_id)
+        if cause is Cause.NONE:
+            self._log_watch.on_status()
+        elif not self._is_behind_front:
+            self._log_watch.on_failure(cause, "" if member is None else member.name)
+
+    def _observe(self, source: str, text: str) -> None:
+        if text and self._phase is Phase.LIVE:
+            self._emit(source, text)
+
+    def _emit(self, source: str, text: str) -> None:
+        self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.REST, text, source, 200))
+
+    def _announce(self, phase: Phase, failure: Failure = Failure(Cause.NONE)) -> None:  # noqa: B008 - it is immutable
+        """Report a change of the connection. Repeated failures with the same cause are reported once."""
+        if (phase, failure.cause) == (self._phase, self._cause):
+            return
+        self._phase, self._cause = phase, failure.cause
+        level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
+        outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
+        _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
+        attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
+        change = ConnectionChange(
+            phase,
+            failure.cause,
+            failure.detail,
+            attempt=attempt,
+            source="etcd",
+            node=node,
+            slowdown=self._slowdown,
+            tool=self._tool,
+            diagnosis=failure.diagnosis,
+        )
+        self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
+
+
+def _parsed_status(text: str) -> StatusResponse:
+    status = parse(StatusResponse, text)
+    if status is None or status.header.member_id == "0":
+        raise CallError(Failure(Cause.NOT_FOUND, "the response is not a status of etcd"))
+    return status

@@ -1,0 +1,331 @@
+"""Members that ran, but had no contact: frozen, partitioned, a broken link, or unreachable for no known reason. Pure.
+
+A member that runs and is cut off campaigns again and again. One that was frozen shows that its timers stood still.
+"""
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.findings.elections import LeaderTransition, has_timed_out
+from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
+from helios_desktop.etcd.logs.timeline.leaders import (
+    DELAY_NS,
+    NO_RESPONSE,
+    ClusterPast,
+    FaultTimes,
+    LoggedLeadership,
+    error_of,
+    in_series,
+)
+from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
+
+_HUNG_NS: Final = 4 * NS
+STARTING_CAMPAIGNS: Final = 4
+"""A member that starts can campaign a few times before its connections are up."""
+
+
+def contact_faults(
+    past: ClusterPast, transitions: list[LeaderTransition], outages: list[LoggedOutage], stops: list[LoggedFault]
+) -> list[LoggedFault]:
+    """Return the faults of members without contact.
+
+    outages: in the order of time. A member that campaigns in one of them need not be cut off
+    stops:   explain the times in which a member did not run
+    """
+    faults = _freezes(past, transitions)
+    proved = [outage for outage in outages if outage.is_proved]
+    frozen = FaultTimes(fault for fault in faults if fault.is_lost)
+    for timeline in past.timelines.values():
+        for gap in _gaps(timeline):
+            fault = None if _is_in_outage(past, timeline, gap, proved) else _cut_off(past, timeline, gap)
+            if fault is not None and not frozen.overlap(timeline.log.name, gap.since_ns - NS, gap.since_ns):
+                faults.append(fault)
+    return [*faults, *_probe_faults(past, transitions, FaultTimes([*stops, *faults]))]
+
+
+def leader_pauses(past: ClusterPast) -> list[LoggedFault]:
+    """Return the times in which a leader sent no heartbeat for longer than an election timeout, in order."""
+    faults = (fault for timeline in past.timelines.values() for fault in _late_leaders(past, timeline))
+    return sorted(faults, key=lambda fault: fault.since_ns)
+
+
+def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[LoggedFault]:
+    faults = leader_pauses(past)
+    known = FaultTimes(faults)
+    for transition in transitions:
+        if transition.outage is None:
+            continue
+        began_ns = transition.outage.began_ns[1]
+        for stay in transition.old.last_stays:
+            log, timers = past.timelines[stay.member].log, past.timers(stay.member)
+            # By then a leader has stepped down, and after as long again its last followers have given it up.
+            is_leader = stay.member == stay.leader
+            due_ns = began_ns + (2 * timers.longest_ns + DELAY_NS if is_leader else 4 * timers.longest_ns + NS)
+            woke_ns = log.next_written_ns(began_ns + NS)
+            left = stay.left
+            if left is None or woke_ns is None or not stay.since_ns < began_ns < due_ns < woke_ns <= left.at_ns:
+                continue
+            is_voter = stay.member in past.config(stay.member, began_ns).voters
+            has_lost = any(entry.says in {Says.LOST, Says.ELECTED} for entry in log.between(woke_ns, left.at_ns + NS))
+            if is_voter and has_lost and not known.overlap(log.name, began_ns, woke_ns):
+                text = f"{log.name} logged nothing, and noticed only afterwards that the cluster had lost its leader."
+                others = [other.left for other in transition.old.last_stays if other.left and other is not stay]
+                faults.append(
+                    _loss("frozen", log.name, (began_ns, woke_ns), text, [left, *others[:1]], is_probable=True)
+                )
+    return faults
+
+
+def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault]:
+    """Yield the pauses that a leader measured itself. It blames its disk, but a slow sync has its own line."""
+    log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
+    for entry in log.entries:
+        if entry.says is not Says.LATE_HEARTBEAT or entry.at_ns - until_ns < NS:
+            continue
+        late_ns = heartbeat_pause_ns(entry)
+        since_ns = entry.at_ns - late_ns
+        if late_ns < timers.shortest_ns + DELAY_NS:
+            continue
+        stay = timeline.stay_at(since_ns + DELAY_NS)
+        has_led = stay is None or (stay.leader == stay.member and stay.until_ns > entry.at_ns - NS)
+        has_synced = any(line_entry.says is Says.SLOW_SYNC for line_entry in log.between(since_ns, entry.at_ns + NS))
+        # Several syncs of less than a second each can take as long, and are not logged.
+        is_probable = late_ns < 3 * NS
+        earlier = log.between(since_ns - 5 * NS, since_ns + DELAY_NS)
+        is_just_slow = is_probable and any(entry.says is Says.LATE_HEARTBEAT for entry in earlier)
+        if not has_led or has_synced or is_just_slow or not log.covers(since_ns, entry.at_ns):
+            continue
+        until_ns, pause = entry.at_ns, duration_text(late_ns)
+        if (log.next_written_ns(since_ns + NS) or 0) >= entry.at_ns - NS:
+            text = (
+                f"{log.name} sent no heartbeat and logged nothing for {pause}. "
+                "etcd blames the disk for any such delay, but it logged no slow fsync."
+            )
+            yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
+        elif late_ns >= _HUNG_NS:
+            text = (
+                f"{log.name} was running, but sent no heartbeat for {pause}. It does that while it waits for its disk."
+            )
+            yield LoggedFault("disk_hangs", (log.name,), since_ns, until_ns, text, (entry.line,), is_probable=True)
+
+
+def _loss(
+    cause: str, name: str, span: tuple[int, int], text: str, evidence: Sequence[LineEntry], *, is_probable: bool
+) -> LoggedFault:
+    until_ns = None if span[1] == NEVER else max(span)
+    lines = tuple(entry.line for entry in evidence)
+    return LoggedFault(cause, (name,), span[0], until_ns, text, lines, is_lost=True, is_probable=is_probable)
+
+
+@dataclass(frozen=True, slots=True)
+class _Gap:
+    """A time in which a process had no leader."""
+
+    run: Run
+    before: Stay | None
+    after: Stay | None
+    since_ns: int
+    until_ns: int
+
+
+def _gaps(timeline: Timeline) -> Iterator[_Gap]:
+    stays: dict[Run, list[Stay]] = defaultdict(list)
+    for stay in timeline.stays:
+        stays[stay.run].append(stay)
+    for run in timeline.runs:
+        for before, after in zip([None, *stays[run]], [*stays[run], None], strict=True):
+            since_ns = (run.raft_start or run.first).at_ns if before is None else before.until_ns
+            until_ns = after.since_ns if after else run.end.at_ns if run.end else run.last_ns
+            if until_ns - since_ns >= NS // 2:
+                yield _Gap(run, before, after, since_ns, until_ns)
+
+
+def _is_in_outage(past: ClusterPast, timeline: Timeline, gap: _Gap, outages: list[LoggedOutage]) -> bool:
+    """Return whether no member had a leader during the gap. One that is frozen still seems to have it."""
+    index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns[0])
+    due_ns = gap.until_ns - past.timers(timeline.log.member_id).shortest_ns
+    return any(outage.ended_ns is None or outage.ended_ns[1] >= due_ns for outage in outages[max(0, index - 1) : index])
+
+
+def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
+    """Return a stay which proves that the cluster had a leader during the gap."""
+    timers, before, after = past.timers(member), gap.before, gap.after
+    if gap.until_ns - gap.since_ns < timers.shortest_ns:
+        return None
+    if after is not None:
+        leadership = past.leadership_of(after)
+        if leadership.since_ns < gap.until_ns - timers.shortest_ns and _has_worked(past, member, leadership, gap):
+            return leadership.stays[0]
+    # A leader that has lost its quorum, and its followers, take a while to notice that.
+    at_ns = gap.since_ns + 4 * timers.longest_ns + NS
+    for other, timeline in past.timelines.items():
+        stay = timeline.stay_at(min(at_ns, gap.until_ns - timers.shortest_ns))
+        if other != member and stay is not None and stay.leader != member:
+            is_newer = before is not None and stay.term > before.term and stay.since_ns >= before.since_ns
+            due_ns = stay.since_ns + timers.shortest_ns if is_newer else at_ns
+            is_lasting = stay.until_ns > due_ns + PROBE_NS // 2 and _has_worked(
+                past, member, past.leadership_of(stay), gap
+            )
+            if due_ns <= min(stay.until_ns, gap.until_ns) and (is_newer or is_lasting):
+                return stay
+    return None
+
+
+def _has_worked(past: ClusterPast, member: str, leadership: LoggedLeadership, gap: _Gap) -> bool:
+    """Return whether more than its term speaks for a leader during the gap. One that is frozen keeps its term, too."""
+    since_ns, until_ns = gap.since_ns, gap.until_ns - NS
+    is_brief = until_ns - since_ns < FIRST_PROBE_NS  # the others need not have logged anything
+    gone = {pause.peer for pause in past.timelines[member].breaks if pause.since_ns < since_ns < pause.until_ns}
+    is_witnessed = any(
+        (past.timelines[stay.member].log.next_written_ns(since_ns) or NEVER) < min(until_ns, stay.until_ns)
+        or (is_brief and stay.member not in {stay.leader, *gone})
+        for stay in leadership.stays
+        if stay.member != member and stay.since_ns < since_ns and stay.until_ns > (since_ns + until_ns) // 2
+    )
+    is_new = leadership.since_ns > since_ns - 4 * past.timers(member).longest_ns and gap.before not in leadership.stays
+    return is_new or is_witnessed or _misses_majority(past, member, gap)
+
+
+def _misses_majority(past: ClusterPast, member: str, gap: _Gap) -> bool:
+    entries = past.timelines[member].log.between(gap.since_ns, gap.until_ns)
+    silent = {entry.peer for entry in entries if entry.peer and NO_RESPONSE.search(error_of(entry))}
+    return len(silent) >= past.blocking(member, gap.since_ns)
+
+
+def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
+    member, name = timeline.log.member_id, timeline.log.name
+    timers, campaigns = past.timers(member), timeline.campaigns(gap.since_ns, gap.until_ns)
+    left = gap.before.left if gap.before and has_timed_out(gap.before) else None
+    if left is None and sum(entry.line.count for entry in campaigns) < STARTING_CAMPAIGNS:
+        return None
+    evidence = [*filter(None, [left]), *campaigns]
+    # Only the campaigns show that it had no leader. The line with which it found one can be missing.
+    until_ns = min(gap.until_ns, evidence[-1].line.last_ns + 2 * timers.longest_ns + NS)
+    gap = _Gap(gap.run, gap.before, gap.after, evidence[0].at_ns, until_ns)
+    led = _leader_meanwhile(past, member, gap)
+    if led is None and gap.before and gap.after and gap.before.term == gap.after.term and len(evidence) > 2:
+        text = f"{name} has no contact with the leader. The logs do not show whether the other members have."
+        return LoggedFault("no_quorum_logged", (), gap.since_ns, until_ns, text, (evidence[0].line,))
+    if led is None or member not in past.config(led.member, until_ns).voters:
+        return None
+    since_ns = timers.contact_ended(gap.since_ns)[1] if left else gap.since_ns
+    if led.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
+        since_ns = led.since_ns
+    elif gap.before is not None and gap.before.leader == member:
+        since_ns = min(since_ns, timers.contact_ended(led.since_ns)[1])
+    if not (gap.after or gap.run.end) and until_ns >= past.end_ns - 2 * timers.longest_ns:
+        until_ns = NEVER
+    evidence, leader = [evidence[0], *evidence[1:][-1:], led.first], past.name(led.leader)
+    first_ns = max(gap.since_ns, led.since_ns)
+    arrivals = _arrivals(past, member, first_ns, gap.until_ns)
+    # A later request can have waited in a buffer, and shows that the partition is over.
+    prompt_ns = min(first_ns + 2 * timers.longest_ns + DELAY_NS, (first_ns + gap.until_ns) // 2)
+    reached = {entry.own: entry for entry in arrivals if entry.at_ns <= prompt_ns}
+    cause, is_probable = "partitioned", True
+    if led.leader in reached:
+        text = f"The messages of {name} reach the leader {leader}, but those of the leader do not reach {name}."
+    elif reached:
+        text = f"{name} reaches {past.name(min(reached))}, but has no contact with the leader {leader}."
+        cause, is_probable = "broken_link", gap.until_ns - since_ns < PROBE_NS
+    else:
+        text = f"{name} keeps starting elections and gets no majority, while {leader} leads the others."
+        until_ns = min([until_ns, *(entry.at_ns for entry in arrivals)])
+        is_probable = not _misses_majority(past, member, gap)
+    return _loss(cause, name, (since_ns, until_ns), text, [*reached.values(), *evidence], is_probable=is_probable)
+
+
+def _arrivals(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> list[LineEntry]:
+    """Return the member's requests for a vote that others refused, who then kept their leader for a while."""
+    kept_ns = 2 * past.timers(member).shortest_ns
+    return [
+        entry
+        for timeline in past.timelines.values()
+        for entry in timeline.log.between(since_ns - DELAY_NS, until_ns)
+        if entry.says is Says.REFUSED and entry.peer == member
+        if (stay := timeline.stay_at(entry.at_ns)) and stay.until_ns >= entry.at_ns + kept_ns
+    ]
+
+
+def _probe_faults(past: ClusterPast, transitions: list[LeaderTransition], lost: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield what the failed probes show, as far as no other fault explains them."""
+    probes: dict[str, list[tuple[str, LineEntry]]] = defaultdict(list)
+    for observer, timeline in past.timelines.items():
+        for entry in timeline.probes:
+            names = (past.name(observer), past.name(entry.peer))
+            is_explained = any(lost.overlap(name, entry.at_ns - PROBE_NS, entry.at_ns) for name in names)
+            is_member = entry.peer in past.config(observer, entry.at_ns).members
+            if timeline.has_joined(entry.at_ns) and is_member and not is_explained:
+                probes[entry.peer].append((observer, entry))
+    falls: dict[str, list[int]] = defaultdict(list)
+    for transition in transitions:
+        if transition.outage is not None and transition.outage.is_proved:
+            falls[transition.old.leader].append(transition.outage.began_ns[1])
+    links: dict[tuple[str, ...], list[LoggedFault]] = defaultdict(list)
+    for peer, own in sorted(probes.items()):
+        own.sort(key=lambda probe: probe[1].at_ns)
+        for series in in_series(
+            own, lambda earlier, other: other[1].line.first_ns - earlier[1].line.last_ns <= PROBE_NS
+        ):
+            fault = _unanswered(past, peer, series, falls[peer])
+            if fault is not None and fault.cause == "broken_link":
+                links[fault.members].append(fault)
+            elif fault is not None:
+                yield fault
+    for faults in links.values():
+        yield from _joined_links(faults)
+
+
+def _unanswered(
+    past: ClusterPast, peer: str, series: Sequence[tuple[str, LineEntry]], falls: list[int]
+) -> LoggedFault | None:
+    (observer, first), last = series[0], series[-1][1]
+    since_ns, last_ns, name = first.at_ns, last.line.last_ns, past.name(peer)
+    if last_ns - since_ns < 4 * NS or past.is_awaited(peer, since_ns):
+        return None
+    observers = sorted({member for member, _entry in series})
+    is_over = past.end_ns > last_ns + PROBE_NS
+    until_ns = min(past.next_sign_of_life(peer, last_ns) or NEVER, last_ns if is_over else NEVER)
+    span, evidence, own = (since_ns, until_ns), [first, last], past.timelines.get(peer)
+    # A member that is cut off itself gets no response either.
+    if not any(_has_leader(past.timelines[member], since_ns) for member in observers):
+        return None
+    text = f"{names_text([*map(past.name, observers)])} cannot reach {name}."
+    woke_ns = (own and own.log.next_written_ns(since_ns)) or NEVER
+    if own and len(observers) == 1 and woke_ns < last_ns - PROBE_NS // 2 and _has_leader(own, since_ns):
+        fault = _loss("broken_link", name, span, f"{text} Both are running.", evidence, is_probable=True)
+        return replace(fault, members=tuple(sorted({name, past.name(observer)})), is_lost=False, is_begin_seen=False)
+    if own and last_ns - PROBE_NS // 2 < woke_ns < NEVER and (silent_ns := own.log.last_written_ns(since_ns)):
+        text += f" Its log has no line for {duration_text(woke_ns - silent_ns)}: it was frozen, or lines are missing."
+    fault = _loss("unreachable", name, span, text, evidence, is_probable=len(observers) == 1)
+    index = bisect_right(falls, since_ns)
+    if index and since_ns - falls[index - 1] < FIRST_PROBE_NS:
+        fell_ns = falls[index - 1]
+        if (past.next_sign_of_life(peer, fell_ns) or NEVER) > since_ns:
+            return replace(fault, since_ns=fell_ns, is_probable=False)
+    return replace(fault, is_begin_seen=False)
+
+
+def _has_leader(timeline: Timeline, at_ns: int) -> bool:
+    """Return whether the member did not campaign around that time, although its log would show that."""
+    stay = timeline.stay_at(at_ns)
+    since_ns = max(at_ns - PROBE_NS, stay.since_ns + 1 if stay else 0)
+    return timeline.watches(at_ns, at_ns + 4 * NS) and not timeline.campaigns(since_ns, at_ns + 4 * NS)
+
+
+def _joined_links(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
+    """Yield one fault for what both ends of a link have logged. That leaves no doubt."""
+    faults.sort(key=lambda fault: fault.since_ns)
+    for series in in_series(faults, lambda fault, other: other.since_ns <= (fault.until_ns or NEVER)):
+        until_ns = max(fault.until_ns or NEVER for fault in series)
+        lines = tuple(fault.lines[0] for fault in series[:3])
+        is_probable = len({fault.text for fault in series}) == 1
+        yield replace(series[0], until_ns=None if until_ns == NEVER else until_ns, lines=lines, is_probable=is_probable)

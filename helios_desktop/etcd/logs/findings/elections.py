@@ -1,0 +1,241 @@
+"""How each leader was followed by the next one, and for how long there was none. Pure.
+
+A follower notices the loss of its leader one to two election timeouts late, and so does a leader that of its quorum.
+So the lines about an election are milliseconds apart, and the begin of the outage is computed from the timers.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
+from helios_desktop.etcd.logs.history import LoggedOutage
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
+from helios_desktop.etcd.logs.timeline.identities import Span, merge_spans
+from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
+from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
+
+
+@dataclass(frozen=True, slots=True)
+class LeaderTransition:
+    """The end of a leadership.
+
+    handover: the line that shows a transfer.
+    stop:     that of the old leader, if it ended the leadership
+    """
+
+    old: LoggedLeadership
+    handover: LineEntry | None = None
+    outage: LoggedOutage | None = None
+    stop: Downtime | None = None
+
+
+def find_transitions(past: ClusterPast, stops: Stops) -> list[LeaderTransition]:
+    """Return the end of each leadership that the logs show."""
+    found = (_transition(past, stops, leadership) for leadership in past.leaderships)
+    return [transition for transition in found if transition is not None]
+
+
+def _transition(past: ClusterPast, stops: Stops, old: LoggedLeadership) -> LeaderTransition | None:
+    new = old.following
+    if new is not None and is_split(past, old, new):
+        return None
+    end_ns = NEVER if new is None else new.since_ns
+    joined_ns = max(stay.since_ns for stay in old.stays if stay is old.stays[0] or stay.since_ns <= end_ns)
+    stop = stops.during(old.leader, joined_ns + 1, end_ns + DELAY_NS)
+    if new is not None and (handover := _handover(past, old, new)):
+        return LeaderTransition(old, handover, stop=stop)
+    outage = _outage(past, stops, old, stop)
+    return None if new is None and outage is None else LeaderTransition(old, None, outage, stop)
+
+
+def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downtime | None) -> LoggedOutage | None:
+    new = old.following
+    end_ns = NEVER if new is None else new.since_ns
+    last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
+    losses = _losses(past, stops, old, last_ns, end_ns)
+    blocking = max(past.blocking(old.leader, min(span[1], last_ns)) for span in [*losses[-1:], (last_ns, last_ns)])
+    causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
+    is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
+    if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):
+        return None
+    if not causes and new is None and _goes_on(past, old):
+        return None
+    is_orderly = stop is not None and stop.is_orderly and len(losses) < blocking
+    if is_orderly and not is_elected and not any(map(has_timed_out, old.last_stays)):
+        return None  # a leader hands over before it shuts down
+    if losses and (is_elected or not causes):
+        # In a larger cluster, the leader can have lost its quorum before it lost this follower.
+        timers = past.timers(old.leader)
+        low_ns = losses[0][0] - 2 * timers.longest_ns * (blocking > 2)
+        # A majority had no heartbeat for an election timeout, or it would not have voted.
+        high_ns = timers.contact_ended(end_ns)[1] if is_elected else losses[0][1]
+        # So a leader that was killed just before the election had stood still already.
+        limits_ns = (max(first if is_elected else 0, last - timers.shortest_ns) for first, last in causes)
+        if all(low_ns < high_ns < limit_ns for limit_ns in limits_ns):
+            causes = [(low_ns, max(low_ns, high_ns))]
+    earliest_ns = 0 if old.elected is None else old.elected[0]
+    low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
+    # Only an election in the very next term rules out that there were leaders whose lines are missing.
+    limit_ns, is_lost = min(end_ns, past.end_ns), len(losses) >= blocking
+    known_ns = [limit_ns] * blocking if is_elected else _without_leader_until(past, stops, old, high_ns, limit_ns)
+    lasted_ns = known_ns[: blocking if is_lost else 1][-1]
+    if known_ns[0] < limit_ns:
+        return LoggedOutage((low_ns, high_ns), (lasted_ns, lasted_ns), is_proved=is_lost, is_end_seen=False)
+    if new is None:
+        return LoggedOutage((low_ns, high_ns), None, is_proved=is_lost and lasted_ns == limit_ns)
+    if new.elected is None and new.since_ns - high_ns < past.timers(old.leader).shortest_ns:
+        # No election is that fast. The member that saw both may have been frozen since it last wrote a line.
+        low_ns = max(earliest_ns, min(low_ns, past.timelines[new.stays[0].member].log.last_written_ns(low_ns)))
+    # If no log shows the election, the members without a log may have held it at once.
+    first_ns, last_ns = new.elected or (low_ns, new.since_ns)
+    began = (min(low_ns, last_ns), min(high_ns, last_ns))
+    is_proved = is_elected or (new.elected is not None and is_lost and _is_contested(old, new))
+    return LoggedOutage(began, (max(min(first_ns, lasted_ns), began[0]), last_ns), is_proved=is_proved)
+
+
+def _without_leader_until(
+    past: ClusterPast, stops: Stops, old: LoggedLeadership, since_ns: int, end_ns: int
+) -> list[int]:
+    """Return until when each voter kept campaigning or was down, the latest first, and `end_ns` at most."""
+    times = []
+    for member in past.config(old.leader, since_ns).voters | {old.leader}:
+        timeline, pause_ns = past.timelines.get(member), 2 * past.timers(member).longest_ns + 2 * NS
+        campaigns = timeline.campaigns(since_ns, end_ns) if timeline else []
+        spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
+        at_ns = since_ns
+        while stop := stops.during(member, at_ns, end_ns):
+            spans.append((stop.ended[0], at_ns := stop.until_ns))
+        until_ns = merge_spans(spans, pause_ns)[0][1]
+        times.append(end_ns if until_ns + pause_ns >= end_ns else until_ns)
+    return sorted(times, reverse=True)
+
+
+def is_split(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -> bool:
+    """Return whether the new leader forced a cluster of its own, while the old one went on."""
+    return new.is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
+
+
+def _goes_on(past: ClusterPast, leadership: LoggedLeadership, at_ns: int = 0) -> bool:
+    """Return whether a member still had this leader well after the others had lost it, and after `at_ns`."""
+    stays = leadership.last_stays
+    lost_ns = max([at_ns, *(stay.left.at_ns for stay in stays if stay.left)])
+    after_ns = lost_ns + 4 * past.timers(leadership.leader).longest_ns
+    return any(stay.left is None and stay.until_ns > after_ns for stay in stays)
+
+
+def _is_won(old: LoggedLeadership, new: LoggedLeadership) -> bool:
+    """Return whether a majority of the old cluster gave up its leader, and no other one can lie between the two."""
+    return new.elected is not None and new.term <= old.term + 1 and not new.is_forced and _is_contested(old, new)
+
+
+def _has_voters(past: ClusterPast, new: LoggedLeadership) -> bool:
+    """Return whether another member took part. One that has forced a cluster of its own elects itself."""
+    if any(stay.member != new.leader for stay in new.stays):
+        return True
+    entries = past.timelines[new.leader].log.between(new.since_ns - NS, new.since_ns)
+    return any(entry.says is Says.GOT_VOTE and entry.peer != new.leader for entry in entries)
+
+
+def _is_contested(old: LoggedLeadership, new: LoggedLeadership) -> bool:
+    """Return whether the election was no transfer. Without pre-votes, the log of a voter does not show that."""
+    if any(stay.pre_vote for stay in new.stays) or any(has_timed_out(stay) for stay in old.last_stays):
+        return True
+    if new.own is not None and new.own.run.raft_start is not None and new.own.run.since_ns > old.since_ns:
+        return not any(stay.run is new.own.run for stay in old.stays)  # only a follower can take over
+    return old.own is not None and old.own.left is not None and old.own.handover is None
+
+
+def has_timed_out(stay: Stay) -> bool:
+    """Return whether an election timeout ended the stay."""
+    return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
+
+
+def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -> LineEntry | None:
+    if new.term != old.term + 1:
+        return None
+    recent_ns = new.since_ns - past.timers(old.leader).shortest_ns
+    for stay in old.last_stays:
+        entry = stay.handover
+        if entry is not None and entry.at_ns >= recent_ns:
+            heir = stay.member if entry.says is Says.TAKES_OVER else entry.peer
+            if heir == new.leader:
+                return entry
+    return None
+
+
+def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
+    """Return when a member lost contact, if it gave up its leader with the line `left`."""
+    low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
+    log = past.timelines[stay.member].log
+    for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
+        if entry.says in {Says.REFUSED, Says.PRE_VOTE} and entry.peer == stay.leader:
+            # Its leader already campaigns, so it was late to notice. The timers of a frozen member do not run.
+            low_ns = min(low_ns, log.last_written_ns(entry.at_ns))
+    low_ns = max(low_ns, stay.since_ns - (0 if stay.is_begin_seen else 2 * past.timers(stay.member).longest_ns))
+    return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
+
+
+def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> Span:
+    """Return when a leader paused, if it sent its last heartbeat at that time."""
+    heartbeat_ns = past.timers(leader).heartbeat_ns
+    margin_ns = heartbeat_ns + past.timelines[leader].log.slack_ns
+    return sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns
+
+
+def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[Span]:
+    """Yield when the leadership ended according to the log of the leader."""
+    own, timers = old.own, past.timers(old.leader)
+    if own is None or own.left is None:
+        return
+    log, at_ns = past.timelines[old.leader].log, own.left.at_ns
+    for entry in log.between(at_ns - NS, at_ns + NS):
+        if entry.says is Says.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
+            yield pause_began(past, old.leader, entry.at_ns - pause_ns)
+    if at_ns > end_ns + DELAY_NS:
+        return
+    low_ns, high_ns = contact_ended(past, own, own.left)
+    if own.left.says is Says.STEPPED_DOWN:
+        yield low_ns, high_ns
+    elif is_deposed(own):
+        yield at_ns - DELAY_NS - log.slack_ns, at_ns + log.slack_ns
+    elif old.following is not None and old.following.elected is None:
+        yield min(low_ns, max(own.since_ns, log.last_written_ns(at_ns))), at_ns  # it may have been frozen
+    else:
+        yield low_ns, at_ns
+
+
+def is_deposed(stay: Stay | None) -> bool:
+    """Return whether a response with a higher term ended the stay, which takes no timeout."""
+    return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
+
+
+def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[Span]:
+    """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
+    stays = {stay.member: stay for stay in old.last_stays}
+    losses = []
+    for member in past.config(old.leader, last_ns).voters:
+        stay = stays.get(member)
+        if stay is not None and stay.left is not None:
+            if stay.left.at_ns <= end_ns + DELAY_NS:
+                low_ns, high_ns = contact_ended(past, stay, stay.left)
+                is_informed = member == old.leader or is_deposed(old.own) or is_deposed(stay)
+                is_sudden = is_informed and not has_timed_out(stay)
+                losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
+        elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):
+            # A leader without a log can have ended shortly before, unnoticed.
+            doubt_ns = 2 * past.timers(member).longest_ns * (old.own is None and member != old.leader)
+            losses.append((stop.ended[0] - doubt_ns, stop.ended[1]))
+    return sorted(losses, key=lambda span: span[1])
+
+
+def _last_stop(
+    past: ClusterPast, stops: Stops, member: str, since_ns: int, last_ns: int, end_ns: int
+) -> Downtime | None:
+    """Return the stop after which the member did not return to the old leader."""
+    stop = stops.during(member, since_ns + 1, end_ns)
+    timeline = past.timelines.get(member)
+    if stop is None or (timeline is not None and timeline.log.covers(stop.since_ns, last_ns)):
+        return stop
+    # Without its log, it may have returned after each stop but the last.
+    return stops.during(member, max(since_ns + 1, last_ns), end_ns)

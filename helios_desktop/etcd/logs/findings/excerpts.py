@@ -1,0 +1,93 @@
+"""Faults that began before the logs do, as in the few lines that somebody has copied into a ticket. Pure.
+
+With their beginning, the other modules know more. So these count only for what no other fault explains.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.findings.contacts import STARTING_CAMPAIGNS
+from helios_desktop.etcd.logs.history import LoggedFault
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
+from helios_desktop.etcd.logs.timeline.members import NEVER, PROBE_NS, Timeline
+
+_PAUSE_NS: Final = 60 * NS
+
+
+def unexplained_faults(past: ClusterPast, faults: Sequence[LoggedFault]) -> list[LoggedFault]:
+    """Return the faults that add to those which were found already."""
+    known = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause == "data_lost")
+    found = [fault for timeline in past.timelines.values() for fault in _mismatches(past, timeline, known)]
+    found += _without_first_leader(past, FaultTimes([*(fault for fault in faults if fault.is_lost), *found]))
+    return [*found, *_first_change(past), *_removed(past, known)]
+
+
+def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Both sides log the same, so the lines do not show which one is wrong."""
+    name = timeline.log.name
+    entries = (entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch"))
+    for series in in_series(entries, lambda entry, other: other.line.first_ns - entry.line.last_ns <= _PAUSE_NS):
+        peers = sorted({past.name(entry.peer) for entry in series if entry.peer})
+        since_ns, last_ns = series[0].line.first_ns, series[-1].line.last_ns
+        until_ns = last_ns if past.end_ns - last_ns > _PAUSE_NS else None
+        if not any(known.overlap(member, since_ns, until_ns) for member in (name, *(peers or [""]))):
+            detail = members_text(peers) if peers else "a peer"
+            text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
+            yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
+
+
+def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the time before the first leader that any log shows, if the members that ran kept looking for one."""
+    end_ns = min((leadership.since_ns for leadership in past.leaderships), default=NEVER)
+    seeking: dict[str, list[LineEntry]] = {}
+    for member, timeline in past.timelines.items():
+        signs = timeline.campaigns(0, end_ns - DELAY_NS)
+        if not signs or known.overlap(timeline.log.name, signs[0].at_ns, signs[-1].at_ns):
+            continue
+        # The members of a new cluster wait for each other.
+        is_new = not timeline.has_joined(signs[0].at_ns) or any(entry.term == 1 for entry in signs)
+        needed = STARTING_CAMPAIGNS if any(run.is_begin_seen for run in timeline.runs[:1]) else 2
+        is_lasting = signs[-1].line.last_ns - signs[0].line.first_ns >= past.timers(member).shortest_ns
+        if is_lasting and sum(entry.line.count for entry in signs) >= needed and not (is_new and past.leaderships):
+            seeking[member] = signs
+    if not seeking:
+        return
+    since_ns = min(signs[0].line.first_ns for signs in seeking.values())
+    last_ns = max(signs[-1].line.last_ns for signs in seeking.values())
+    for member, timeline in past.timelines.items():
+        is_quiet = member not in seeking and timeline.log.covers(since_ns, last_ns)
+        if is_quiet and not known.overlap(timeline.log.name, since_ns, last_ns):
+            return  # it has a leader, or it would campaign, too
+    names = members_text([past.name(member) for member in seeking])
+    text = f"The campaigns of {names} get no majority. Writes are stopped, unless the other members have a quorum."
+    lines = tuple(signs[0].line for signs in seeking.values())
+    until_ns = last_ns if min(end_ns, past.end_ns) - last_ns > PROBE_NS else None if end_ns == NEVER else end_ns
+    yield LoggedFault("no_quorum_logged", (), since_ns, until_ns, text, lines, is_begin_seen=False)
+
+
+def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
+    """Yield a change of the leader with which the logs begin, as they do after `grep leader`."""
+    for leadership in past.leaderships[:1]:
+        stay = leadership.stays[0]
+        entries = past.timelines[stay.member].log.between(stay.run.since_ns, stay.since_ns)
+        lost = next((entry for entry in entries if entry.says is Says.LOST), None)
+        if lost is not None and lost.peer != leadership.leader:
+            old, new = past.name(lost.peer), past.name(leadership.leader)
+            text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
+            lines, detail = (lost.line, stay.first.line), f"leadership moved from {old} to {new}"
+            yield LoggedFault("leader_change", (), lost.at_ns, stay.since_ns, text, lines, detail=detail)
+
+
+def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the members that ended because of a removal which no log shows."""
+    logs = [timeline.log for timeline in past.timelines.values()]
+    shown = {entry.peer for log in logs for entry in log.entries if entry.says is Says.REMOVED}
+    for member, timeline in past.timelines.items():
+        end, name = timeline.runs[-1].end if timeline.runs else None, timeline.log.name
+        is_removed = end is not None and end.line.msg.startswith("data-dir") and member not in shown
+        if end and is_removed and not known.overlap(name, end.at_ns, end.at_ns):
+            text = f"{name} has shut down, because it was removed from the cluster."
+            yield LoggedFault("removed_member", (name,), end.at_ns, None, text, (end.line,), is_lost=True)

@@ -1,0 +1,173 @@
+"""Why the processes of a member have failed, according to its own log. Pure."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
+
+STARTING: Final = "starting an etcd server"
+_READY: Final = frozenset({"published local member to cluster through raft", "ready to serve client requests"})
+NOT_JOINED: Final = "failed to publish local member to cluster through raft"
+_START_ERRORS: Final = frozenset({"discovery failed", "failed to start etcd", "failed to verify flags"})
+"""These can come before `STARTING`, for example if a port is in use."""
+_LAST_WORDS: Final = _START_ERRORS | {"server error"}
+"""After these, the process ends, whatever their level."""
+_BAD_ADDRESS: Final = "unexpected fault address"
+"""The database is mapped into memory, so a file that is too short leads to this. So can a bug."""
+_PEER_FIELDS: Final = ("remote-peer-id", "remote-member-id")
+_YOUNG_NS: Final = 3 * NS
+"""A process that has logged for less time may be about to fail like the one before it."""
+_MAX_QUOTE: Final = 160
+
+_FATAL_REASONS: Final = tuple(
+    (cause, re.compile(pattern), meaning)
+    for cause, pattern, meaning in (
+        # This comes first: a full disk can be the error of any other message.
+        ("full_disk", "no space left on device|disk quota exceeded", "cannot write to its disk"),
+        # So can these, which say nothing about the content of a file.
+        (
+            "does_not_start",
+            (
+                "permission denied|not permitted|read-only file|too many open files|allocate memory|locked|timeout"
+                "|input/output error"
+            ),
+            "fails during startup",
+        ),
+        ("removed_member", "permanently removed from the cluster", "was removed from the cluster"),
+        (
+            "emptied_folder",
+            r"tocommit\(\d+\) is out of range|has already been bootstrapped",
+            "is missing data that it had before",
+        ),
+        (
+            "damaged_wal",
+            (
+                r"(?<![\w./])wal(?:pb)?: |max entry size limit exceeded|failed to (?:read|repair) WAL"
+                r"|snap: (?:crc mismatch|empty snapshot)|unexpected block type|cannot use none as id"
+                r"|state\.commit \d+ is out of range"
+            ),
+            "cannot read its WAL",
+        ),
+        (
+            "damaged_database",
+            (
+                r"failed to open database: (?:invalid database|checksum error|file size too small)"
+                r"|(?:failed to recover v3|recovering) backend from snapshot|of the backend is missing"
+                r"|does not match with snapshot|freepages: failed|invalid freelist page|invalid page type"
+                r"|[Pp]age expected to be|page \d+ already freed|failed to unmarshal mvccpb|failed to find a bucket"
+                f"|{_BAD_ADDRESS}"
+            ),
+            "cannot read its database",
+        ),
+        ("does_not_start", "", "fails during startup"),
+    )
+)
+_WAITING_REASONS: Final = (
+    ("wrong_cluster_id", re.compile("cluster ID mismatch"), "has a different cluster ID from its peers"),
+    (
+        "rejected_certificate",
+        re.compile(r"x509: [a-zA-Z ]*[a-z]|tls: [a-z ]*certificate[a-z ]*"),
+        "fails the TLS handshake with its peers",
+    ),
+)
+
+
+class StartFailure(NamedTuple):
+    """Why one process has ended, or has not joined the cluster.
+
+    cause:   the name of a rule; meaning: what that says about the member, without a subject
+    quote:   the words of the log that show it
+    lines:   those that show it, the best one first
+    """
+
+    cause: str
+    meaning: str
+    quote: str
+    lines: tuple[LogLine, ...]
+    is_probable: bool = False
+
+    def text(self, member: str) -> str:
+        """Return the sentence for a finding."""
+        return f"{member} {self.meaning}. Its log says: “{self.quote}”."
+
+
+def split_by_process(lines: Sequence[LogLine]) -> Iterator[Sequence[LogLine]]:
+    """Yield the lines of each process of one member. The first one can lack its start."""
+    first, is_past_start = 0, False
+    for number, line in enumerate(lines):
+        if number > first and (line.msg == STARTING or (is_past_start and line.msg in _START_ERRORS)):
+            yield lines[first:number]
+            first, is_past_start = number, False
+        is_past_start |= line.msg in _READY or line.level in FATAL_LEVELS
+    if lines:
+        yield lines[first:]
+
+
+def find_ready(process: Sequence[LogLine]) -> LogLine | None:
+    """Return the line with which a process has joined the cluster."""
+    return next((line for line in process if line.msg in _READY), None)
+
+
+def find_failure(process: Sequence[LogLine]) -> StartFailure | None:
+    """Return why a process has failed; None if its lines do not show that."""
+    has_joined = find_ready(process) is not None
+    fatal = [line for line in process if line.level in FATAL_LEVELS or line.msg in _LAST_WORDS]
+    is_starting = not has_joined and (process[0].msg == STARTING or any(line.msg in _START_ERRORS for line in fatal))
+    for cause, pattern, meaning in _FATAL_REASONS:
+        for line in fatal:
+            if pattern.search(_words(line)):
+                is_probable = _BAD_ADDRESS in line.msg
+                # A member that is removed while it runs ends as it should, and one that crashes may start again.
+                is_reason = is_starting or not (is_probable or cause in {"removed_member", "does_not_start"})
+                return StartFailure(cause, meaning, _quote(line), (line,), is_probable) if is_reason else None
+    return None if has_joined else _find_why_it_waits(process)
+
+
+def is_outlived(failure: StartFailure, process: Sequence[LogLine]) -> bool:
+    """Return whether the member worked after a fatal error. Then the start of its next process is missing."""
+    last = failure.lines[0]
+    later = (line for line in process if line.at_ns > last.at_ns + _YOUNG_NS and line.level == "info")
+    return last.level in FATAL_LEVELS and any(not line.msg.startswith("server has ") for line in later)
+
+
+def last_failure(lines: Sequence[LogLine]) -> tuple[StartFailure | None, Sequence[LogLine]]:
+    """Return why a member does not run at the end of its log, and the lines of the process that shows it."""
+    *earlier, last = list(split_by_process(lines))[-2:] or [()]
+    if not last:
+        return None, last
+    failure = find_failure(last)
+    if failure is None and earlier and find_ready(last) is None and last[-1].at_ns - last[0].at_ns < _YOUNG_NS:
+        return find_failure(earlier[0]), earlier[0]
+    return failure, last
+
+
+def _words(line: LogLine) -> str:
+    error = line.fields.get("error")
+    # etcd calls each error at its start a failure of discovery.
+    return line.msg if not error else str(error) if line.msg in _LAST_WORDS else f"{line.msg}: {error}"
+
+
+def _quote(line: LogLine) -> str:
+    words, half = _words(line).replace("{", "(").replace("}", ")"), _MAX_QUOTE // 2
+    return words if len(words) <= _MAX_QUOTE else f"{words[:half]}…{words[-half:]}"
+
+
+def _find_why_it_waits(process: Sequence[LogLine]) -> StartFailure | None:
+    """The peers of such a member log the same errors, but they have joined, or have the error with only one peer."""
+    waiting = [line for line in process if line.msg == NOT_JOINED]
+    if not waiting:
+        return None
+    for cause, pattern, meaning in _WAITING_REASONS:
+        by_peer = {
+            line.fields[name]: (found[0], line)
+            for line in process
+            for name in _PEER_FIELDS
+            if name in line.fields and (found := pattern.search(_words(line)))
+        }
+        if by_peer:
+            quotes, lines = zip(*list(by_peer.values())[:2], strict=True)
+            return StartFailure(cause, meaning, quotes[0], (*lines, waiting[0]), is_probable=len(lines) < 2)
+    return None

@@ -1,0 +1,270 @@
+"""When the process of a member had ended, by its own log or by those of its peers. Pure."""
+
+import re
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.history import LoggedFault
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.identities import Span
+from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
+from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
+
+_CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused|find local node")
+"""A member that shuts down forgets its peers before it stops listening. In the text format, only that shows it."""
+_REFUSED: Final = re.compile("connection refused")
+_ABRUPT: Final = re.compile("unexpected EOF|reset")
+_RECONNECT_NS: Final = NS // 2
+"""A connection that is back sooner was only replaced. That happens long after a machine is back."""
+_EXACT_NS: Final = 2 * NS
+"""If the end of a process is less certain than this, the member was down for "at least" as long as is said."""
+
+
+class ProcessEnd(Enum):
+    """How a process ended. The value is the sentence about it."""
+
+    SHUT_DOWN = "{name} was shut down cleanly."
+    SIGNALLED = "{name} was shut down by a signal, such as SIGTERM."
+    REMOVED = "{name} shut down because it was removed from the cluster."
+    CRASHED = "{name} crashed with an error in its log."
+    KILLED = "{name} was killed or crashed: its connections were closed abruptly."
+    MACHINE_LOST = (
+        "{name} did not respond to its peers until it was started again. Its machine was probably lost or cut off."
+    )
+    UNNOTICED = "{name} was started again. The logs do not show how it had ended."
+    CLOSED = "{name} closed its connections cleanly, as in a shutdown."
+    CUT = "The connections of {name} were closed abruptly, which suggests a kill or a crash."
+    REFUSING = "{name} refused the connections of its peers."
+
+
+_DETAILS: Final = {
+    ProcessEnd.CRASHED: "crashed",
+    ProcessEnd.KILLED: "killed or crashed",
+    ProcessEnd.MACHINE_LOST: "machine probably lost",
+}
+"""For the ends that “stopped” alone would make sound deliberate."""
+_VARIANTS: Final = {ProcessEnd.CRASHED: "crashed", ProcessEnd.KILLED: "killed", ProcessEnd.MACHINE_LOST: "machine_lost"}
+"""The keys of the variants of the rule `stopped`."""
+
+
+@dataclass(slots=True, eq=False)
+class Downtime:
+    """A time in which a member did not run.
+
+    ended:    when its process ended; `since_ns` is the best estimate
+    until_ns: when it ran again; without `is_end_seen`, the last time at which it is known to have been down
+    """
+
+    member: str
+    ending: ProcessEnd
+    ended: Span
+    since_ns: int
+    until_ns: int
+    evidence: list[LineEntry]
+    run: Run | None = None
+    is_end_seen: bool = True
+
+    @property
+    def is_orderly(self) -> bool:
+        """Whether the member was shut down."""
+        return self.ending in {ProcessEnd.SIGNALLED, ProcessEnd.SHUT_DOWN, ProcessEnd.CLOSED}
+
+    def fault(self, past: ClusterPast) -> LoggedFault:
+        """Return the downtime as a fault."""
+        name = past.name(self.member)
+        is_seen_by_peers = self.ending in {ProcessEnd.CLOSED, ProcessEnd.CUT, ProcessEnd.REFUSING}
+        fault = LoggedFault(
+            cause="stopped",
+            members=(name,),
+            since_ns=self.since_ns,
+            until_ns=None if self.until_ns == NEVER else self.until_ns,
+            text=self.ending.value.format(name=name),
+            lines=tuple(entry.line for entry in self.evidence),
+            detail=_DETAILS.get(self.ending, ""),
+            variant=_VARIANTS.get(self.ending, ""),
+            is_lost=True,
+            is_probable=is_seen_by_peers,
+            is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,
+        )
+        return fault if self.is_end_seen else fault.known_until(self.until_ns)
+
+
+class Stops:
+    """The stops of all members, in the order of time."""
+
+    def __init__(self, past: ClusterPast) -> None:
+        self._past = past
+        self._closings: dict[str, list[tuple[LineEntry, int]]] = defaultdict(list)
+        self._probes: dict[str, list[LineEntry]] = defaultdict(list)
+        self._lasting: dict[str, list[LineEntry]] = defaultdict(list)
+        for timeline in past.timelines.values():
+            self._collect(timeline)
+        for closings in self._closings.values():
+            closings.sort(key=lambda closing: closing[0].at_ns)
+        for entries in (*self._probes.values(), *self._lasting.values()):
+            entries.sort(key=lambda entry: entry.at_ns)
+        self.by_member = {member: self._of(member) for member in past.names}
+        self.all = sorted((stop for own in self.by_member.values() for stop in own), key=lambda stop: stop.since_ns)
+
+    def during(self, member: str, since_ns: int, until_ns: int) -> Downtime | None:
+        """Return the first stop of a member that can overlap that time."""
+        stops = self.by_member.get(member, [])
+        index = bisect_right(stops, since_ns, key=lambda stop: stop.until_ns)
+        return stops[index] if index < len(stops) and stops[index].since_ns <= until_ns else None
+
+    def _collect(self, timeline: Timeline) -> None:
+        for pause in timeline.breaks:
+            if closing := next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None):
+                self._closings[pause.peer].append((closing, pause.until_ns))
+                # Without the level info, neither a new connection nor the observer's own shutdown is logged.
+                if pause.run.shows_raft and min(pause.until_ns, pause.run.last_ns) - closing.at_ns > _RECONNECT_NS:
+                    self._lasting[pause.peer].append(closing)
+        for entry in timeline.probes:
+            self._probes[entry.peer].append(entry)
+            # A member that wakes up reports a probe from before its pause, although the peer can be back.
+            is_back = (self._past.next_sign_of_life(entry.peer, entry.at_ns) or NEVER) - entry.at_ns <= _RECONNECT_NS
+            if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns) and not is_back:
+                self._lasting[entry.peer].append(entry)
+
+    def _of(self, member: str) -> list[Downtime]:
+        timeline = self._past.timelines.get(member)
+        stops = [*(self._by_own_log(timeline) if timeline else ()), *self._by_peers(member, timeline)]
+        kept: list[Downtime] = []
+        for stop in sorted(stops, key=lambda stop: stop.since_ns):
+            if not kept or stop.since_ns >= kept[-1].until_ns:
+                kept.append(stop)
+        return kept
+
+    def _by_own_log(self, timeline: Timeline) -> Iterator[Downtime]:
+        runs, stop = timeline.runs, None
+        for run, following in zip(runs, [*runs[1:], None], strict=False):
+            restart = following if following is not None and following.is_begin_seen else None
+            # A start that fails does not end a stop, and before the first start that works there is none.
+            if not (run.is_replaying and run.end is not None and not any(state[3] for state in run.states)):
+                if stop is not None:
+                    yield stop
+                stop = self._ending(timeline, run, restart)
+            if stop is None:
+                continue
+            if restart is not None and (stop.ending is ProcessEnd.UNNOTICED or not self._has_run(stop, run, restart)):
+                stop.until_ns = max((restart.raft_start or restart.first).at_ns, stop.since_ns + 1)
+            else:
+                self._find_end(stop, max(stop.since_ns, run.last.at_ns))
+                yield stop
+                stop = None
+        if stop is not None:
+            yield stop
+
+    def _has_run(self, stop: Downtime, run: Run, restart: Run) -> bool:
+        """Return whether there was another process between two that the log has."""
+        is_ahead = restart.raft_start is not None and restart.raft_start.term > run.term > 0
+        seen_ns = self._past.last_sign_of_life(stop.member, restart.since_ns - NS)
+        return (is_ahead and run.end is not None) or seen_ns > max(stop.since_ns, run.last_ns) + NS
+
+    def _find_end(self, stop: Downtime, down_ns: int) -> None:
+        """End a stop whose next start is in no log. It lasts only while peers keep missing the member."""
+        past, own = self._past, self._past.timelines.get(stop.member)
+        written_ns = own and own.log.next_written_ns(down_ns + _EXACT_NS)
+        back_ns = min(past.next_sign_of_life(stop.member, down_ns + _RECONNECT_NS) or NEVER, written_ns or NEVER)
+        due_ns, probes = down_ns + FIRST_PROBE_NS, self._probes[stop.member]
+        for probe in probes[bisect_left(probes, down_ns, key=lambda probe: probe.at_ns) :]:
+            if probe.line.first_ns > min(due_ns, back_ns):
+                break
+            down_ns = min(max(down_ns, probe.line.last_ns), back_ns)
+            due_ns = down_ns + PROBE_NS
+        last_ns = min(back_ns, past.end_ns) - _EXACT_NS
+        is_watched = any(peer.watches(down_ns, last_ns) for peer in past.timelines.values() if peer is not own)
+        stop.is_end_seen = last_ns <= (due_ns if is_watched else down_ns)
+        stop.until_ns = max(back_ns if stop.is_end_seen else down_ns, stop.since_ns + 1)
+
+    def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Downtime | None:
+        member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
+        if run.end is not None:
+            at_ns = run.end.at_ns
+            endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
+            ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
+            ending = ProcessEnd.CRASHED if run.end.says is Says.CRASH else ending
+            latest_ns = min(run.last.at_ns + DELAY_NS, NEVER if restart is None else max(at_ns, restart.first.at_ns))
+            return Downtime(member, ending, (at_ns - slack_ns, latest_ns), at_ns, NEVER, [run.end], run)
+        if restart is None:
+            return None
+        start = restart.first
+        seen_ns = self._past.last_sign_of_life(member, start.at_ns - NS) - DELAY_NS
+        last_ns = max(run.last_ns, seen_ns, timeline.log.last_written_ns(start.at_ns))
+        closing = self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns)
+        if closing and not _REFUSED.search(error_of(closing)):
+            at_ns = max(closing.at_ns, last_ns)
+            ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
+            ending = ProcessEnd.KILLED if _ABRUPT.search(error_of(closing)) else ProcessEnd.CLOSED
+            return Downtime(member, ending, ended, at_ns, NEVER, [closing, start], run)
+        if not timeline.log.covers(run.last_ns, start.at_ns):
+            return Downtime(member, ProcessEnd.UNNOTICED, (last_ns, start.at_ns), start.at_ns, NEVER, [start], run)
+        probe = _first(self._probes[member], last_ns + _EXACT_NS, start.at_ns)
+        ended, evidence = (last_ns, (probe or start).at_ns), [start, *filter(None, [probe])]
+        stay = timeline.stay_at(last_ns)
+        is_missed = stay and stay.run is run and stay.left is None and (probe or start.at_ns - last_ns < FIRST_PROBE_NS)
+        if stay and is_missed and (missed := self._missed(stay, ended)):
+            ended, evidence = missed[0], [start, missed[1]]
+        ending = ProcessEnd.MACHINE_LOST if probe and NO_RESPONSE.search(error_of(probe)) else ProcessEnd.UNNOTICED
+        return Downtime(member, ending, ended, ended[1], NEVER, evidence, run)
+
+    def _closing(self, member: str, last_ns: int, start_ns: int, margin_ns: int) -> LineEntry | None:
+        """Return the first connection that was closed after the last line of a process, and stayed so until the next.
+
+        A member that starts turns its peers away for a moment, and may log nothing afterwards.
+        """
+        closings = self._closings[member]
+        first = bisect_left(closings, last_ns - margin_ns, key=lambda closing: closing[0].at_ns)
+        last = bisect_right(closings, start_ns, key=lambda closing: closing[0].at_ns)
+        return next((entry for entry, until_ns in closings[first:last] if until_ns >= start_ns - margin_ns), None)
+
+    def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
+        """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
+        leadership, timers = self._past.leadership_of(stay), self._past.timers(stay.member)
+        left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
+        stepped_down = [entry for entry in left if entry.says is Says.STEPPED_DOWN]
+        # One follower alone can have lost a leader that still led the others.
+        if (
+            stay.member != stay.leader
+            and not stepped_down
+            and leadership.own is not None
+            and leadership.own.until_ns > silent[1]
+        ):
+            return None
+        if not (left := stepped_down or sorted(left, key=lambda entry: entry.at_ns)):
+            return None
+        low_ns, high_ns = timers.contact_ended(left[0].at_ns)[0], timers.contact_ended(left[-1].at_ns)[1]
+        if stay.member != stay.leader and not stepped_down:
+            low_ns = silent[0]
+        return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
+
+    def _by_peers(self, member: str, timeline: Timeline | None) -> Iterator[Downtime]:
+        """Yield the stops for which the member's own log is missing, or has ended."""
+        until_ns = 0
+        for entry in self._lasting[member]:
+            run = None if timeline is None else timeline.run_at(entry.at_ns)
+            is_logged = timeline is not None and timeline.log.covers(entry.at_ns, entry.at_ns + _RECONNECT_NS)
+            config = self._past.config(entry.own, entry.at_ns + NS)
+            if entry.at_ns < until_ns or is_logged or member not in config.members:
+                continue
+            error, at_ns = error_of(entry), entry.at_ns
+            if not _REFUSED.search(error):
+                ending = ProcessEnd.CUT if _ABRUPT.search(error) else ProcessEnd.CLOSED
+                stop = Downtime(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, NEVER, [entry], run)
+            elif self._past.is_awaited(member, at_ns):
+                continue
+            else:
+                stop = Downtime(member, ProcessEnd.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, NEVER, [entry])
+            self._find_end(stop, at_ns)
+            until_ns = stop.until_ns + _RECONNECT_NS
+            yield stop
+
+
+def _first(entries: list[LineEntry], since_ns: int, until_ns: int) -> LineEntry | None:
+    index = bisect_left(entries, since_ns, key=lambda entry: entry.at_ns)
+    return entries[index] if index < len(entries) and entries[index].at_ns <= until_ns else None

@@ -1,0 +1,253 @@
+"""The faults that the lines of a member show directly, without a look at Raft. Pure.
+
+A busy cluster logs slow requests and late heartbeats all day. They name no cause, so they are no faults.
+"""
+
+import re
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from operator import attrgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.formatting import count_text, duration_text, size_text
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.findings.starts import (
+    NOT_JOINED,
+    STARTING,
+    StartFailure,
+    find_failure,
+    find_ready,
+    is_outlived,
+    split_by_process,
+)
+from helios_desktop.etcd.logs.history import LoggedFault
+from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_desktop.etcd.logs.parse.messages import duration_ns
+from helios_desktop.etcd.logs.timeline.leaders import FaultTimes, in_series
+
+Lines = Sequence[LogLine]
+
+_MINUTE_NS: Final = 60 * NS
+_PAUSE_NS: Final = 10 * NS
+"""What is logged all the time while it lasts is over after such a pause."""
+_SLOW_APPLY: Final = "apply request took too long"
+_HUNG_NS: Final = 5 * NS
+_LARGE_READ_BYTES: Final = 10_000_000
+_LARGE_READS_BYTES: Final = 250_000_000
+"""Within a minute."""
+_FILES_PERIOD_NS: Final = 11 * _MINUTE_NS
+"""etcd counts its open files every ten minutes."""
+_RESERVED_FILES: Final = 150
+"""etcd keeps this many open files for its data and its peers."""
+_RETRY_NS: Final = 5 * _MINUTE_NS
+"""A client that is rejected tries again within this time, also if Kubernetes restarts it."""
+_ELECTED: Final = re.compile(r" (?:became|elected|changed) leader ")
+_EXPIRED: Final = re.compile(r"x509: certificate has expired.* is after ")
+
+
+class MemberLines:
+    """The lines of one member in the order of time. The logs of its cluster end at `end_ns`."""
+
+    def __init__(self, name: str, lines: Lines, end_ns: int) -> None:
+        self.name = name
+        self.lines = lines
+        self.end_ns = end_ns
+
+    def saying(self, *messages: str) -> list[LogLine]:
+        """Return the lines that begin with one of these messages."""
+        return [line for line in self.lines if line.msg.startswith(messages)]
+
+    def fault(
+        self,
+        cause: str,
+        lines: Lines,
+        text: str,
+        *,
+        detail: str,
+        worst: LogLine | None = None,
+        pause_ns: int = _PAUSE_NS,
+        value: float | None = None,
+    ) -> LoggedFault:
+        """Return a fault that lasts as long as its lines. It is not over if the logs end within `pause_ns`."""
+        last_ns = max(line.last_ns for line in lines)
+        shown = {(line.file, line.number): line for line in (worst or lines[0], lines[0], lines[-1])}
+        span = min(map(_start_of_ns, lines)), last_ns if self.end_ns - last_ns >= pause_ns else None
+        return LoggedFault(cause, (self.name,), *span, text, tuple(shown.values()), detail=detail, value=value)
+
+
+def find_symptoms(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
+    """Return the faults, in no order. `names` are those of all members, by id."""
+    elections = sorted(line.at_ns for member in members for line in member.lines if _ELECTED.search(line.msg))
+    found: list[LoggedFault] = []
+    for member in members:
+        found += [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
+        found += [*_large_reads(member), *_open_files(member), *_rejected_clients(member)]
+    rejected = [fault for fault in found if fault.cause == "rejected_certificate"]
+    known, expired = FaultTimes(rejected), list(_expired_certificates(members, names))
+    if rejected or expired:  # a peer is rejected with the same line as a client
+        found = [fault for fault in found if fault.cause != "rejected_clients"]
+    return found + [fault for fault in expired if not known.overlap(fault.members[0], fault.since_ns, fault.until_ns)]
+
+
+def _time_taken_ns(line: LogLine) -> int:
+    """Return the duration in a line; 0 if it has none."""
+    return duration_ns(line.fields.get("took") or line.fields.get("time spent"))
+
+
+def _start_of_ns(line: LogLine) -> int:
+    """Return the start of what a line reports."""
+    return min(line.first_ns, line.at_ns - _time_taken_ns(line))
+
+
+def _in_bursts(lines: Iterable[LogLine], pause_ns: int) -> Iterator[Lines]:
+    """Return the lines in groups, between which there is a longer pause."""
+    # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
+    dense = (
+        replace(line, count=1, span_ns=None) if line.last_ns - line.first_ns > pause_ns * (line.count - 1) else line
+        for line in lines
+    )
+    return in_series(dense, lambda line, following: _start_of_ns(following) - line.last_ns <= pause_ns)
+
+
+def _count_per_minute(line: LogLine) -> int:
+    return max(1, line.count * _MINUTE_NS // max(_MINUTE_NS, line.last_ns - line.first_ns))
+
+
+def _lines_between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
+    """Return the lines of that time, with both ends."""
+    at = attrgetter("at_ns")
+    return lines[bisect_left(lines, since_ns, key=at) : bisect_right(lines, until_ns, key=at)]
+
+
+def _number(line: LogLine, field: str) -> int:
+    value = line.fields.get(field)
+    return max(0, value) if isinstance(value, int) else 0
+
+
+def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
+    """Yield one fault for all processes in a row that fail for one reason, until one joins the cluster."""
+    present: tuple[StartFailure, int] | None = None
+
+    def fault(failure: StartFailure, since_ns: int, until_ns: int | None) -> LoggedFault:
+        found = LoggedFault(failure.cause, (member.name,), since_ns, until_ns, failure.text(member.name), failure.lines)
+        return replace(found, is_lost=True, is_probable=failure.is_probable, detail=failure.quote)
+
+    for process in split_by_process(member.lines):
+        failure, ready = find_failure(process), find_ready(process)
+        # A process that waits for its peers joins by itself once its certificate is renewed.
+        waiting = [] if ready is None or present is not None else process[: process.index(ready)]
+        if waiting and (delay := find_failure(waiting)):
+            present = delay, process[0].at_ns
+        # With a full disk, it can join, and fail at its next write.
+        has_recovered = ready is not None and (failure is None or failure.lines[0].at_ns - ready.at_ns >= _PAUSE_NS)
+        if present is not None and (has_recovered or (failure is not None and failure.cause != present[0].cause)):
+            yield fault(*present, (ready or process[0]).at_ns)
+            present = None
+        if present is None and failure is not None:
+            is_late = failure.lines[0].at_ns - process[0].at_ns > _PAUSE_NS and failure.lines[-1].msg != NOT_JOINED
+            has_run = ready is not None or process[0].msg != STARTING or is_late
+            present = failure, (failure.lines[0] if has_run else process[0]).at_ns
+        if present is not None and failure is not None and is_outlived(failure, process):
+            yield fault(*present, None).known_until(failure.lines[0].at_ns)
+            present = None
+    if present is not None:
+        yield fault(*present, None)
+
+
+def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
+    for burst in _in_bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
+        worst, count = max(burst, key=_time_taken_ns), sum(line.count for line in burst)
+        took_ns, began_ns = _time_taken_ns(worst), _start_of_ns(worst)
+        took, value = duration_text(took_ns), took_ns / 1e6
+        # A process that is frozen during a sync logs the same, but nothing meanwhile.
+        has_run = bool(_lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
+        has_election = bisect_left(elections, began_ns) < bisect_right(elections, worst.at_ns + NS)
+        if has_run and took_ns >= _HUNG_NS and count <= 2:
+            text = f"{member.name} waits {took} for one write to its disk."
+            yield member.fault("disk_hangs", burst, text, worst=worst, pause_ns=0, detail=took, value=value)
+        elif count > 2 or has_election or took_ns >= _HUNG_NS:
+            text = f"The disk of {member.name} is slow: {count_text(count, 'WAL fsync')} of up to {took}."
+            fault = member.fault("slow_disk", burst, text, worst=worst, pause_ns=3 * NS, detail=f"WAL fsync {took}")
+            yield replace(fault, is_probable=count == 1 and not has_run, value=value)
+
+
+def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
+    lines = member.saying("defragmenting", "finished defragmenting", "failed to defragment", STARTING)
+    for line, following in pairwise([*lines, None]):
+        if line is not None and line.msg == "defragmenting":
+            text = f"{member.name} serves no clients until its defragmentation is finished."
+            shown, until_ns = ((line,), None) if following is None else ((line, following), following.at_ns)
+            size = _number(line, "current-db-size-bytes")
+            detail = size_text(size) if size else ""
+            fault = LoggedFault("defragmentation", (member.name,), line.at_ns, until_ns, text, shown, detail=detail)
+            # The line about its end can be missing, and the next one can belong to a later defragmentation.
+            unexplained_ns = (_start_of_ns(following) if following else member.end_ns) - line.at_ns
+            yield fault if unexplained_ns < _PAUSE_NS else fault.known_until(line.at_ns)
+
+
+def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
+    """A read of more than 100 ms has a line with its keys, and one of more than 300 ms another with its client."""
+
+    def size(line: LogLine) -> int:
+        return _number(line, "response size")
+
+    def total(lines: Lines) -> int:
+        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
+        return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
+
+    large = [line for line in member.saying("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
+    for burst in _in_bursts(large, 3 * _PAUSE_NS):
+        if all(
+            total(_lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst
+        ):
+            continue
+        worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
+        client, key = str(worst.fields.get("remote", "")).rpartition(":")[0], worst.fields.get("key")
+        largest = max(map(size, burst))
+        text = f"{member.name} sends responses of up to {size_text(largest)}"
+        text += f"{f' with the keys below {key}' if key else ''}{f' to the client {client}' if client else ''}."
+        yield member.fault(
+            "large_reads", burst, text, worst=worst, detail=f"{size_text(largest)} per read", value=largest
+        )
+
+
+def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
+    failed = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
+    for burst in _in_bursts(failed, _MINUTE_NS):
+        text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
+        yield member.fault("open_files", burst, text, detail="limit reached")
+    counts = member.saying("80% of file descriptors")
+    full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - _RESERVED_FILES]
+    for burst in _in_bursts(full, _FILES_PERIOD_NS):
+        used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
+        text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
+        yield member.fault("open_files", burst, text, pause_ns=_FILES_PERIOD_NS, detail="new clients have to wait")
+
+
+def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
+    lines = [line for line in member.saying("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))]
+    for burst in _in_bursts(lines, _RETRY_NS):
+        detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
+        text = f"{member.name} rejects connections from {detail}, because their certificate has expired."
+        yield member.fault("rejected_clients", burst, text, pause_ns=_RETRY_NS, detail=detail)
+
+
+def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, str]) -> Iterator[LoggedFault]:
+    """Only its peers log that the certificate of a member has expired, and only if they connect to it again."""
+    by_name: dict[str, list[LogLine]] = {}
+    for line in (line for member in members for line in member.lines if "error" in line.fields):
+        peer = line.fields.get("remote-peer-id") or line.fields.get("remote-member-id")
+        if peer in names and _EXPIRED.search(str(line.fields["error"])):
+            by_name.setdefault(names[str(peer)], []).append(line)
+    for name, lines in by_name.items():
+        peer_lines = MemberLines(
+            name, sorted(lines, key=lambda line: line.at_ns), max(member.end_ns for member in members)
+        )
+        for burst in _in_bursts(peer_lines.lines, _MINUTE_NS):
+            yield peer_lines.fault(
+                "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
+            )

@@ -1,0 +1,141 @@
+"""The warnings and errors that no fault accounts for, and what they add to the faults that have no cause. Pure."""
+
+import re
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from functools import cache
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.log_warnings import MAX_WARNINGS, LogWarning
+from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
+from helios_desktop.etcd.logs.parse.line import Burst, LogFile
+from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
+from helios_desktop.etcd.logs.parse.tally import merged, similar
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, Span, merge_spans
+from helios_desktop.etcd.logs.timeline.members import NEVER
+
+_MARGIN_NS: Final = 10 * NS
+"""Probes and timeouts report a fault this late, and its beginning can be as uncertain."""
+_LAST_ERROR_S: Final = 60
+_EXPLANATIONS: Final = tuple(
+    (re.compile(pattern), frozenset(causes.split()))
+    for pattern, causes in (
+        ("lookup |no such host", ""),
+        ("x509|tls: ", "certificate rejected_certificate rejected_clients"),
+        ("too many open files|file descriptor", "open_files"),
+        ("cluster ID mismatch", "wrong_cluster_id cluster_ids_differ"),
+        ("no space left", "full_disk"),
+        ("alarm|etcdserver: no space|space exceeded|corrupt cluster|hash", "no_space data_differs"),
+        ("removed", "removed_member membership_change"),
+        ("^rejected connection", "lost"),
+        ("^slow fdatasync|send out heartbeat", "slow_disk disk_hangs frozen"),
+        (
+            "^request stats|took too long|read index",
+            "lost no_leader no_quorum_logged slow_disk disk_hangs defragmentation large_reads",
+        ),
+        ("no leader|stepped down|failed to publish", "lost no_leader no_quorum_logged"),
+        (
+            "TCP streaming|became inactive|prober detected|peer URL|get (?:the )?version|find remote peer|^dropped",
+            "lost broken_link membership_change",
+        ),
+    )
+)
+"""The first pattern that a warning matches has the causes that account for it.
+
+"lost" is any loss of a member.
+"""
+
+
+def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[LogFile]) -> LogHistory:
+    """Return the history with its warnings. A fault explains only its known effects, on its members, in its time."""
+    bursts = sorted(_attributed(cluster, files), key=lambda burst: burst.last_s)
+    errors = [burst for burst in bursts if burst.level in FATAL_LEVELS or (burst.level != "warn" and not burst.peer)]
+    faults = tuple(_with_refusals(_with_last_error(fault, errors), bursts) for fault in history.faults)
+    leaderless = [
+        LoggedFault("no_leader", (), outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else None, "", ())
+        for outage in history.outages
+        if not outage.is_refused
+    ]
+
+    @cache
+    def explained(causes: frozenset[str], member: str, peer: str) -> list[Span]:
+        spans = (
+            (fault.since_ns - _MARGIN_NS, (fault.until_ns or NEVER) + _MARGIN_NS)
+            for fault in (*faults, *leaderless)
+            if (fault.cause in causes or (fault.is_lost and "lost" in causes))
+            and (not fault.members or member in fault.members or peer in fault.members)
+        )
+        return merge_spans(spans, 0)
+
+    def is_listed(burst: Burst) -> bool:
+        causes = next((causes for pattern, causes in _EXPLANATIONS if pattern.search(burst.text)), frozenset[str]())
+        spans = explained(causes, burst.member, burst.peer)
+        index = bisect_right(spans, (burst.first_s * NS, NEVER))
+        return burst.is_last or not index or spans[index - 1][1] < burst.last_s * NS
+
+    return replace(history, faults=faults, warnings=tuple(map(_row, similar(filter(is_listed, bursts), MAX_WARNINGS))))
+
+
+def _attributed(cluster: ClusterLogs, files: Sequence[LogFile]) -> Iterator[Burst]:
+    """Yield copies of the cluster's bursts, with names in place of ids, and times by the common clock."""
+    writers = {(line.file, line.number): log.name for log in cluster.logs.values() for line in log.lines}
+    offsets_s = {log.name: log.offset_ns / NS for log in cluster.logs.values()}
+    origins: dict[object, LogFile] = {}
+    for file in sorted(files, key=lambda file: -file.total):
+        numbers: dict[str, list[int]] = {}
+        for line in file.lines:
+            if name := writers.get((line.file, line.number)):
+                numbers.setdefault(name, []).append(line.number)
+        if file.lines and not numbers:
+            continue  # it is a copy, or from another cluster
+        for burst in file.warnings:
+            around = [
+                name for name, own in numbers.items() if own[0] <= burst.last_number and burst.first_number <= own[-1]
+            ]
+            names = around or list(numbers or offsets_s)
+            member = cluster.names.get(burst.member) or (names[0] if len(names) == 1 else file.host)
+            peer, offset_s = cluster.names.get(burst.peer, burst.peer), offsets_s.get(member, 0)
+            if origins.setdefault((member, peer, burst.text, burst.first_s), file) is not file:
+                continue  # the files overlap
+            yield replace(
+                burst, member=member, peer=peer, first_s=burst.first_s - offset_s, last_s=burst.last_s - offset_s
+            )
+
+
+def _with_last_error(fault: LoggedFault, errors: Sequence[Burst]) -> LoggedFault:
+    """Add to a stop what its member logged shortly before, and mark that burst."""
+    if fault.cause == "stopped":
+        at_s = fault.since_ns / NS
+        first, end = (
+            bisect_right(errors, at_s + by_s, key=lambda burst: burst.last_s) for by_s in (-_LAST_ERROR_S, 0.01)
+        )
+        for burst in reversed(errors[first:end]):
+            if burst.member in fault.members:
+                burst.is_last = True
+                quote = burst.text.replace("{", "(").replace("}", ")")
+                return replace(fault, text=f"{fault.text} Its last error was: “{quote}”.")
+    return fault
+
+
+def _with_refusals(fault: LoggedFault, bursts: Sequence[Burst]) -> LoggedFault:
+    """Add to a missing quorum which peers refused connections meanwhile."""
+    if fault.cause != "no_quorum_logged":
+        return fault
+    during = (burst for burst in bursts if fault.since_ns <= burst.last_s * NS <= (fault.until_ns or NEVER))
+    if not (peers := sorted({burst.peer for burst in during if burst.peer and "connection refused" in burst.text})):
+        return fault
+    detail = f"{members_text(peers)} refused connections"
+    return replace(fault, detail=detail, text=f"{fault.text} {detail}, so etcd was probably not running there.")
+
+
+def _row(bursts: Sequence[Burst]) -> LogWarning:
+    whole = merged(bursts)
+    text = replace(whole, message=f"{whole.message} (peer {whole.peer})").text if whole.peer else whole.text
+    if whole.level in FATAL_LEVELS or any(burst.is_last for burst in bursts):
+        text = f"last error before it stopped: {text}"
+    first_ns, last_ns = (round(at_s * 1e6) * 1000 for at_s in (whole.first_s, whole.last_s))
+    return LogWarning(whole.member, whole.level, text, whole.count, first_ns, last_ns, whole.worst_ns)

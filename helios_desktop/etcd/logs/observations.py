@@ -1,0 +1,219 @@
+"""Turns the history of a cluster into observations, each at the true time of its change. Pure.
+
+A tick follows each time at which something changes, and another when an incident can close. There are no others.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping, Sequence
+from enum import IntEnum, auto
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import CALM_NS, NOTICEABLE_S, Outage
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.report import ListedMember, ProvedCondition, safe_name
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage, LogHistory, RaftStep
+from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_desktop.etcd.logs.reader import NAME, Conclusion, State
+
+_MOMENT_NS: Final = NS // 1000
+_SEVERITIES: Final = {
+    **dict.fromkeys(("data_differs", "data_lost", "no_quorum_logged", "no_space", "split_brain"), Severity.CRITICAL),
+    **dict.fromkeys(("leader_change", "membership_change"), Severity.NOTICE),
+}
+"""The severities by cause; all others are warnings."""
+_encode: Final = msgspec.json.Encoder().encode
+
+
+class _Order(IntEnum):
+    """The order of the changes at one time. Losses come first, so that a member is never back before it is."""
+
+    BEGINS = auto()
+    STATE = auto()
+    ENDS = auto()
+    LOG_ENDS = auto()
+
+
+class _Change(NamedTuple):
+    at_ns: int
+    order: _Order
+    member: str
+    line: LogLine | None
+    conclusion: Conclusion
+
+
+def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observation]:
+    """Yield the observations in the order of time; none if no member has a log. For `layout`, see `LogFile`."""
+    logged = [member for member in history.members if member.covered]
+    if not logged:
+        return
+    first_ns, last_ns = min(member.covered[0][0] for member in logged), max(member.covered[-1][1] for member in logged)
+    writers = _Writers(history, logged[0].name)
+    changes = [*_state_changes(history, last_ns), *_condition_changes(history, writers)]
+    changes.sort(key=lambda change: (change.at_ns, change.order))
+    first_ns = min([first_ns, *(change.at_ns for change in changes[:1])])
+    first = next((step for step in history.steps if step.members), None)
+    opening = Conclusion(history.cluster_id, _listed(history, first), layout=layout)
+    for member in logged:
+        yield connection_observation(member.name, 1, first_ns, ConnectionChange(Phase.LIVE, source=NAME))
+        yield _observation(member.name, first_ns, None, opening)
+    at_ns, calm_ns = None, last_ns
+    for at_ns, together in groupby(changes, key=lambda change: change.at_ns):
+        if calm_ns < min(at_ns, last_ns):
+            yield tick(calm_ns)
+        calm_ns = at_ns + CALM_NS
+        yield from (_observation(change.member, at_ns, change.line, change.conclusion) for change in together)
+        yield tick(at_ns)
+    if calm_ns < last_ns:
+        yield tick(calm_ns)
+    if at_ns is None or at_ns < last_ns:
+        yield tick(last_ns)
+
+
+def _observation(member: str, at_ns: int, line: LogLine | None, conclusion: Conclusion | None) -> Observation:
+    text: dict[str, object] = {}
+    if line is not None:
+        text = {"level": line.level, "ts": format_timestamp(line.at_ns), "msg": line.msg, **line.fields}
+    if conclusion is not None:
+        text["conclusion"] = conclusion
+    source = "" if line is None else safe_name(f"{line.file[-150:]}:{line.number}")
+    return Observation(member, 1, at_ns, Kind.LOG, _encode(text).decode(), source)
+
+
+def _listed(history: LogHistory, step: RaftStep | None) -> tuple[ListedMember, ...]:
+    """Return the members that a step knows, or else all that the logs mention."""
+    known = {member.name: member for member in history.members}
+    listed = []
+    for name in sorted(known if step is None else step.members):
+        host, member_id = (known[name].host, known[name].member_id) if name in known else ("", "")
+        is_learner = step is not None and name in step.learners
+        listed.append(ListedMember(name, host and f"{host}:", member_id, is_learner))
+    return tuple(listed)
+
+
+def _state_changes(history: LogHistory, last_ns: int) -> Iterator[_Change]:
+    lists: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {}
+    for step in history.steps:
+        is_new = bool(step.members) and lists.get(step.member) != (step.members, step.learners)
+        lists[step.member] = step.members, step.learners
+        state = State(step.role, step.term, step.leader, step.version)
+        said = Conclusion(members=_listed(history, step) if is_new else (), state=state)
+        yield _Change(step.at_ns, _Order.STATE, step.member, step.line, said)
+    for member in history.members:
+        for _since_ns, until_ns in member.covered:
+            if until_ns < last_ns:
+                yield _Change(until_ns, _Order.LOG_ENDS, member.name, None, Conclusion(log_ends=True))
+
+
+class _Writers:
+    """Finds the member that wrote a line, and the first line about Raft from a time on."""
+
+    def __init__(self, history: LogHistory, default: str) -> None:
+        self._steps, self.default = history.steps, default
+        self._offsets_ns = {member.name: member.offset_ns for member in history.members if member.covered}
+        self._by_file: dict[str, set[str]] = {}
+        for step in history.steps:
+            if step.term is not None:  # the end of a process can be from the log of a peer
+                self._by_file.setdefault(step.line.file, set()).add(step.member)
+
+    def member(self, line: LogLine | None, suspects: Sequence[str] = ()) -> str:
+        """Return the member that wrote a line. If its file has several members, one of `suspects` is preferred."""
+        names = sorted(self._by_file.get("" if line is None else line.file, ())) or list(self._offsets_ns)
+        return next((name for name in names if name in suspects), names[0] if line else self.default)
+
+    def evidence(self, line: LogLine, suspects: Sequence[str] = ()) -> Observation:
+        """Return a line as an observation, at its time by the common clock."""
+        member = self.member(line, suspects)
+        return _observation(member, line.at_ns - self._offsets_ns.get(member, 0), line, None)
+
+    def first_without_leader(self, since_ns: int, until_ns: int | None) -> tuple[LogLine, ...]:
+        """Return the first line in that time in which a running member has no leader, if there is one."""
+        for index in range(bisect_left(self._steps, since_ns, key=lambda step: step.at_ns), len(self._steps)):
+            step = self._steps[index]
+            if until_ns is not None and step.at_ns > until_ns:
+                break
+            if step.leader is None and step.term is not None:
+                return (step.line,)
+        return ()
+
+
+def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Change]:
+    elections = {fault.since_ns: fault for fault in history.faults if fault.cause == "leader_change"}
+    found: list[tuple[LoggedFault, Outage | None]] = [(fault, None) for fault in history.faults]
+    found += (_outage_fault(outage, elections, writers) for outage in history.outages)
+    for number, (fault, outage) in enumerate(found, 1):
+        line = next(iter(fault.lines), None)
+        member = writers.member(line, fault.members)
+        condition = ProvedCondition(
+            cause=fault.cause,
+            nodes=tuple(map(safe_name, fault.members)),
+            text=fault.text,
+            evidence=tuple(writers.evidence(line, fault.members) for line in fault.lines),
+            since_ns=fault.since_ns if fault.is_begin_seen else None,
+            is_probable=fault.is_probable,
+            severity=_severity(fault, outage),
+            detail=fault.detail,
+            value=fault.value,
+            variant=fault.variant,
+            is_lost=fault.is_lost,
+            outage=outage,
+        )
+        yield _Change(fault.since_ns, _Order.BEGINS, member, line, Conclusion(begins=condition, number=number))
+        if fault.until_ns is not None:
+            until_ns = max(fault.until_ns, fault.since_ns + _MOMENT_NS)
+            yield _Change(until_ns, _Order.ENDS, member, None, Conclusion(ends=True, number=number))
+    # An outage needs a tick at its end while it is still a condition.
+    for logged in history.outages:
+        if logged.ended_ns is not None:
+            yield _Change(max(logged.ended_ns), _Order.STATE, writers.default, None, Conclusion())
+
+
+def _severity(fault: LoggedFault, outage: Outage | None) -> Severity:
+    if outage is None:
+        return _SEVERITIES.get(fault.cause, Severity.WARNING)
+    return Severity.CRITICAL if _is_long(outage) else Severity.NOTICE
+
+
+def _is_long(outage: Outage) -> bool:
+    """Return whether the outage is more than a normal election."""
+    return outage.is_refused or outage.ended_ns is None or outage.shortest_ns >= NOTICEABLE_S * NS
+
+
+def _outage_fault(
+    logged: LoggedOutage, elections: Mapping[int, LoggedFault], writers: _Writers
+) -> tuple[LoggedFault, Outage]:
+    """Return an outage, and the effect that it is shown as until a cause is found."""
+    since_ns = logged.began_ns[1]
+    lasted_ns, ended_ns = logged.ended_ns or (since_ns, None)
+    outage = Outage(
+        logged.began_ns,
+        lasted_ns,
+        ended_ns,
+        is_leaderless=not logged.is_refused,
+        is_proved=logged.is_proved,
+        is_refused=logged.is_refused,
+        is_begin_seen=logged.is_end_seen,  # either makes its duration a lower bound
+    )
+    until_ns = None if ended_ns is None else max(ended_ns, since_ns) + 1
+    lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)
+    fault = LoggedFault("no_leader", (), since_ns, until_ns, "The cluster has no leader.", lines)
+    if logged.is_refused:
+        fault = replace(fault, cause="writes_stopped", text="An alarm blocks writes.")
+    elif not _is_long(outage) and since_ns in elections:
+        fault = replace(elections[since_ns], until_ns=until_ns)
+    elif not logged.is_proved:
+        text = "Writes are stopped, unless the members without a log have a quorum."
+        fault = replace(fault, cause="no_quorum_logged", text=text)
+    return fault, outage

@@ -1,0 +1,213 @@
+"""Takes off what journald, a container runtime or a log service has put around a line, and finds its writer. Pure."""
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from helios_desktop.etcd.logs.parse.exports import MAX_LINE, csv_row, records
+
+JSON_START: Final = '{"level":'
+CRASH: Final = r"panic: |fatal error: |unexpected fault address |SIG[A-Z]{3,4}: "
+_BARE: Final = tuple(f'{JSON_START}"{level}","ts"' for level in ("warn", "info", "debug", "error", "fatal", "panic"))
+_MAX_SPLIT_LINES: Final = 64
+_MAX_DEPTH: Final = 5
+
+_CLOCK: Final = r"\d\d:\d\d:\d\d(?:[.,]\d{1,9})?"
+_ISO: Final = rf"\d{{4}}-\d\d-\d\dT{_CLOCK}(?:Z|[+-]\d\d:?\d\d)"
+_TIME: Final = rf"{_ISO}|\S{{2,8}}+ +\d\d? {_CLOCK}|\w{{3}} [\d-]{{10}} {_CLOCK} \S{{1,6}}|\d{{10}}\.\d+|\[ *[\d.]+\]"
+_NAME: Final = r"[\w.-]{1,253}+"
+_STRING: Final = r'(?P<string>"(?:[^"\\]++|\\.)*+")'
+_ETCD: Final = rf'\{{"level":|raft\d{{4}}/|\d{{4}}-\d\d-\d\d {_CLOCK} [A-Z] \| |{_ISO}\t[a-z]+\t[\w@.-]+[\t/]|{CRASH}'
+_ENVELOPES: Final = {
+    "CRI": rf"(?P<stamp>{_ISO}) (?P<cri>std)(?:out|err) (?:F|(?P<partial>P)) ?",
+    "syslog, journalctl": rf"(?:<\d+>)?(?P<stamp>{_TIME}) (?!fatal error)(?P<host>{_NAME}) (?:[a-z\d]+\.[a-z]+ )?"
+    r"(?P<program>[^\s:\[]{1,128}+)(?:\[\d+\])?: ",
+    "RFC 5424": rf"<\d+>1 (?P<stamp>\S+) (?P<host>{_NAME}) (?P<program>\S{{1,64}}) \S+ \S+ (?:-|(?:\[[^\]]*+\])+) +",
+    "kubectl --prefix": rf"\[pod/(?P<pod>{_NAME})/(?P<container>{_NAME})\] ",
+    "logcli": rf'(?P<stamp>{_ISO}) \{{(?=\w+=|\}})(?=(?:[^}}]*?\bpod="(?P<pod>{_NAME}))?)'
+    rf'(?=(?:[^}}]*?\bcontainer="(?P<container>{_NAME}))?)'
+    rf'(?=(?:[^}}]*?\b(?:host|hostname|instance)="(?P<host>{_NAME}))?)[^}}]*+\}} +',
+    "--timestamps": rf"(?P<stamp>{_ISO}) ",
+    "Docker Compose and Swarm": r"(?P<host>(?P<container>[A-Za-z][\w.@-]{0,252}+)) ++\| ",
+    "k0s": rf'time="[^"]{{0,40}}" level=\w+ msg={_STRING} component=etcd\b',
+    "old minikube": r"\* (?!==> )",
+    # From here on, a sentence that quotes etcd can look the same, so these are not tried on a program's own text.
+    "stern": rf"(?:(?P<scope>{_NAME}) )?(?=\w+-)(?P<pod>{_NAME}) (?P<container>etcd) (?={_ETCD}|{_ISO})",
+    "other JSON": rf'(?P<columns>)\s*+[{{"].{{0,2000}}?" ?: ?(?="\{{\\"level\\":){_STRING}',
+    "other CSV": r'(?P<columns>(?:[^{]{0,250}[,;\t])?)"(?P<cell>\{""level"":(?:[^"]++|"")*+)"',
+    "other columns": r"""(?=[^"{]{0,300}(?:[{|\t]|raft2|panic|fa[tu]|SIG))"""  # only to fail sooner
+    rf"""(?P<columns>(?:[^"'{{:]|:(?! [A-Za-z])){{0,250}}?[\s,;:=|\]] ?)(?={_ETCD})""",
+}
+"""What can be before a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
+_ROWS: Final = [re.compile(pattern) for pattern in _ENVELOPES.values()]
+_OUTER, _INNER = (
+    re.compile(f"(?!{_ETCD})(?:" + "|".join(re.sub(r"\?P<\w+>", "?:", row.pattern) + "()" for row in rows) + ")")
+    for rows in (_ROWS, _ROWS[: list(_ENVELOPES).index("stern")])
+)
+"""The number of the group that matches is that of the row. This is faster than trying each row."""
+_HEADING: Final = re.compile(
+    # kubectl cluster-info dump; minikube logs; tail, a script or a shell's prompt; the first row of CSV
+    rf"(?:==== START logs for container |(?:\* )?==> (?=\S+ \[))(?P<container>{_NAME}) (?:of pod \S+/(?P<pod>{_NAME}))?"
+    r"|(?:\* )?==> |(?:={3,}+|-{3,}+|#++) \w|(?:[\w\[-]++@[^$#]{1,99}+#|(?:[\w\[-]++@[^$]{1,99}+)?\$) \w"
+    r'|(?=[\w"@. /()-]*+(?P<comma>[,;\t])[\w"@. /(),;\t-]*+$)'
+    r'(?i:(?:.*[,;\t"@.])?(?:(?:log)?message|line|log(?:entry)?|_raw|textpayload|content|body|msg)(?:[,;\t"]|$))'
+)
+_COLUMN_NAME: Final = re.compile(
+    r"(?i)(?<![\w.-])(?!(?:info|warn|warning|error|fatal|debug|stdout|stderr|[ap]m|(?-i:[A-Z][a-z]{2}|[A-Z]\d{4}))\b)"
+    r"(?:[a-z][\w.-]*|\d+(?:\.\d+){3})"
+)
+_SYSLOG_TIME: Final = re.compile(rf"(?:(\S+) +(\d\d?)|\w{{3}} \d{{4}}-(\d\d)-(\d\d)) ({_CLOCK})")
+_MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+_DAY_S: Final = 86_400
+_ANY_YEAR: Final = 2001
+
+
+class Origin(NamedTuple):
+    """Who wrote a line, as far as its envelopes show that.
+
+    scope:    whatever else separates writers, such as a namespace or a section of the file
+    host:     the pod, or else the machine
+    programs: those that its envelopes name, the outermost first
+    """
+
+    scope: str = ""
+    host: str = ""
+    programs: tuple[str, ...] = ()
+    is_pod: bool = False
+
+
+Unwrapped = tuple[Origin, str, str]
+"""The writer, the time of the envelope or "", and the text."""
+
+
+class _Docker(msgspec.Struct, forbid_unknown_fields=True):
+    """A line of Docker's json-file. Unless `log` ends with a line break, the next one continues it."""
+
+    log: str
+    time: str
+    stream: str = ""
+    attrs: object = None
+
+
+@lru_cache(maxsize=1024)
+def _inside(outer: Origin, **names: str) -> Origin:
+    pod = names.get("pod")
+    container = names.get("container") or pod
+    programs = *outer.programs, *filter(None, [f"container {container}" if container else names.get("program")])
+    scope, is_pod = f"{outer.scope}/{outer.host}/{names.get('scope')}", bool(outer.is_pod or pod or "cri" in names)
+    return Origin(scope, pod or names.get("host", outer.host), programs, is_pod)
+
+
+class Unwrapper:
+    """Removes the envelopes of one file, and joins the lines that a container runtime has split."""
+
+    def __init__(self) -> None:
+        self.split: dict[Origin, str] = {}
+        """The beginnings of lines whose end is still to come."""
+        self.is_export = False
+
+    def unwrap(self, items: Iterator[Any]) -> Iterator[Unwrapped]:
+        """Yield what is in each of the lines and records of `exports.split`. An unfinished line has no text."""
+        section, header, comma = Origin(), list[str](), ""
+        for item in items:
+            if not isinstance(item, str):
+                yield from self._unpack(section, "", item, 0)
+            elif item.startswith(_BARE):
+                yield section, "", item
+            elif header and len(cells := csv_row(item, items, comma)) == len(header):
+                yield from self._unpack(section, "", dict(zip(header, cells, strict=True)), 0)
+            elif lines := self._open(section, "", item, 0):
+                yield from lines
+            else:
+                if (found := _HEADING.match(item)) and (comma := found["comma"]):
+                    header = csv_row(item.replace("jsonPayload.", ""), iter(()), comma)
+                elif found:
+                    header, section = [], _inside(Origin(), scope=item[:500], **found.groupdict(""))
+                yield section, "", item
+
+    def _open(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
+        """Return the lines in an envelope; none if the text has no envelope."""
+        if text.startswith(("{", "[{")) and (lines := self._open_json(origin, stamp, text, depth)):
+            return lines
+        # The first two rows are those of large files.
+        if depth or not (found := _ROWS[0].match(text) or _ROWS[1].match(text)):
+            row = (_INNER if origin.programs else _OUTER).match(text)
+            if not (found := row and _ROWS[row.groups().index("")].match(text)):
+                return []
+        names, text = found.groupdict(""), text[found.end() :]
+        stamp, is_whole = names.pop("stamp", stamp), not names.pop("partial", "")
+        if "string" in names:
+            with suppress(ValueError):
+                text = msgspec.json.decode(names.pop("string"), type=str)
+        if "columns" in names:
+            text = names.get("cell", "").replace('""', '"') or text
+            names = {"host": " ".join(_COLUMN_NAME.findall(names["columns"])), "program": "an unknown prefix"}
+        return self._content(_inside(origin, **names), stamp, text, depth, is_whole=is_whole)
+
+    def _open_json(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
+        try:
+            try:
+                docker = msgspec.json.decode(text, type=_Docker)
+            except msgspec.ValidationError:
+                return self._unpack(origin, stamp, msgspec.json.decode(text), depth)
+        except (ValueError, RecursionError):
+            return [(origin, stamp, JSON_START if '{\\"level\\":' in text else text)]
+        return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=docker.log[-1:] == "\n")
+
+    def _unpack(self, origin: Origin, stamp: str, value: object, depth: int) -> list[Unwrapped]:
+        lines, self.is_export = [], True
+        with suppress(RecursionError):
+            for text, time, names in records(value, {}):
+                for line in text.removesuffix("\n").split("\n"):
+                    lines += self._content(_inside(origin, **names), time or stamp, line, depth, is_whole=True)
+        return lines
+
+    def _content(self, origin: Origin, stamp: str, text: str, depth: int, *, is_whole: bool) -> list[Unwrapped]:
+        text = (self.split.pop(origin, "") + text)[:MAX_LINE]
+        if not is_whole and len(self.split) < _MAX_SPLIT_LINES:
+            self.split[origin], text = text, ""
+        if text.startswith(_BARE) or depth > _MAX_DEPTH:
+            return [(origin, stamp, text)]
+        return self._open(origin, stamp, text, depth + 1) or [(origin, stamp, text)]
+
+
+def stamp_s(stamp: str) -> float | None:
+    """Return an envelope's time in seconds since the epoch, or None if it has no year or no time zone."""
+    try:
+        if "T" in stamp[10:11]:
+            at = datetime.fromisoformat(stamp)
+            return at.timestamp() if at.tzinfo else None
+        return float(stamp)
+    except ValueError:
+        return None
+
+
+def seconds_between(earlier: str, later: str) -> float:
+    """Return how far two times of syslog are apart; 0 if that is unknown."""
+    first, second = _in_year_s(earlier, _ANY_YEAR), _in_year_s(later, _ANY_YEAR)
+    if first is None or second is None:
+        return 0
+    return second - first + (365 * _DAY_S if second - first < -300 * _DAY_S else 0)
+
+
+def latest_s(stamp: str, now_s: float) -> float:
+    """Return the last time before now, in any time zone, that a time of syslog can mean; 0 if there is none."""
+    year = datetime.fromtimestamp(now_s + _DAY_S, UTC).year
+    times = (_in_year_s(stamp, candidate_year) for candidate_year in (year, year - 1))
+    return next((at_s for at_s in times if at_s is not None and at_s <= now_s + _DAY_S), 0)
+
+
+def _in_year_s(stamp: str, year: int) -> float | None:
+    if not (found := _SYSLOG_TIME.match(stamp)):
+        return None
+    name, day, month, full_day, clock = found.groups()
+    month = month or (_MONTHS.index(name) + 1 if name in _MONTHS else 1)
+    try:
+        return datetime.fromisoformat(f"{year}-{month:0>2}-{day or full_day:0>2}T{clock}Z").timestamp()
+    except ValueError:
+        return None

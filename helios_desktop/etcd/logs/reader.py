@@ -1,0 +1,144 @@
+"""Reads the observations that were made from logs: each is a line, with what the history concludes from it. Pure."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import (
+    Capabilities,
+    ListedMember,
+    MemberReport,
+    MemberStatus,
+    ProvedCondition,
+    Restart,
+    Role,
+    Sourced,
+    with_status,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.reader import Reader, Reading
+from helios_desktop.etcd.distributions import programs_of_layout
+
+NAME: Final = "etcd logs"
+"""The name of the source. It is no scheme, so no address can have it."""
+CAPABILITIES: Final = Capabilities(
+    server="member",
+    is_own_process=True,
+    has_hindsight=True,
+    has_connection=False,
+    lists_servers=True,
+    status_period_ns=10 * 365 * 86_400 * NS,  # a status is valid until the next one
+    has_topics=False,
+    reports_candidates=False,
+    reports_latency=False,
+    reports_replication=False,
+)
+_MAX_CONDITIONS: Final = 256
+_LAST_NS: Final = 9 * 10**18
+
+
+class State(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The state of a member from now on. Its role is unknown while it does not run."""
+
+    role: Role = Role.UNKNOWN
+    term: int | None = None
+    leader: str | None = None
+    version: str = ""
+
+
+class Conclusion(Struct, frozen=True, gc=False, omit_defaults=True):
+    """What has changed for the observer, which has the name of its member.
+
+    log_ends:     nothing is known about the member until its next state
+    begins, ends: a condition; `number` is the same in both
+    layout:       that of `LogFile`, in the first one
+    """
+
+    cluster_id: str = ""
+    members: tuple[ListedMember, ...] = ()
+    state: State | None = None
+    log_ends: bool = False
+    begins: ProvedCondition | None = None
+    ends: bool = False
+    number: int = 0
+    layout: str = ""
+
+
+class _ConcludedLine(Struct, gc=False):
+    conclusion: Conclusion
+
+
+class LogMemory(Struct, frozen=True, gc=False):
+    """What is remembered about a member.
+
+    numbers:    those of the conditions in its report
+    stopped_ns: when its process ended; None while it runs
+    """
+
+    numbers: tuple[int, ...] = ()
+    stopped_ns: int | None = None
+
+
+_decode: Final = msgspec.json.Decoder(_ConcludedLine).decode
+
+
+def _read(
+    memory: LogMemory, report: MemberReport, observation: Observation, _others: Sequence[LogMemory]
+) -> Reading[LogMemory]:
+    if observation.kind is not Kind.LOG:
+        return Reading(memory, report)
+    try:
+        said = _decode(observation.text).conclusion
+    except DECODE_ERRORS:
+        return Reading(memory, report, is_malformed=True)
+    if said.begins is not None and not (_is_plausible(said.begins) and len(report.conditions) < _MAX_CONDITIONS):
+        return Reading(memory, report, is_malformed=True)
+    if report.node is None:
+        report = replace(report, node=observation.observer, cluster_id=said.cluster_id)
+    if said.members:
+        report = replace(report, members=Sourced(said.members, observation))
+    is_status_withdrawn = said.log_ends and report.status is not None
+    if said.log_ends:
+        report = replace(report, status=None, statuses=(), role=None, term=None)
+    if said.state is not None:
+        memory, report = _with_state(memory, report, said.state, observation)
+    if said.begins is not None or said.ends:
+        conditions = dict(zip(memory.numbers, report.conditions, strict=False))
+        conditions.pop(said.number, None)
+        conditions |= {} if said.begins is None else {said.number: said.begins}
+        memory = replace(memory, numbers=tuple(conditions))
+        report = replace(report, conditions=tuple(conditions.values()))
+    capabilities = replace(CAPABILITIES, layout=said.layout) if said.layout else None
+    return Reading(memory, report, capabilities, is_status_withdrawn=is_status_withdrawn)
+
+
+def _is_plausible(condition: ProvedCondition) -> bool:
+    """Return whether the condition's times and texts can be shown. A recording can come from anyone."""
+    times_ns = [condition.since_ns]
+    if (outage := condition.outage) is not None:
+        times_ns += (*outage.began_ns, outage.lasted_ns, outage.ended_ns)
+    text = plain_numbers("".join((condition.text, condition.detail, *condition.nodes)))
+    has_times = all(0 <= at_ns < _LAST_NS for at_ns in times_ns if at_ns is not None)
+    return has_times and text.isprintable() and len(condition.nodes) <= MAX_MEMBERS
+
+
+def _with_state(
+    memory: LogMemory, report: MemberReport, state: State, observation: Observation
+) -> tuple[LogMemory, MemberReport]:
+    at_ns, is_running = observation.received_ns, state.role is not Role.UNKNOWN
+    if is_running and memory.stopped_ns is not None:
+        report = replace(report, restart=Sourced(Restart(memory.stopped_ns), observation))
+    has_leader = state.leader is not None if is_running else None
+    status = MemberStatus(at_ns, at_ns, state.role, state.term, state.leader, has_leader, version=state.version)
+    memory = replace(memory, stopped_ns=None if is_running else memory.stopped_ns or at_ns)
+    return memory, with_status(report, status, observation)
+
+
+READER: Final = Reader(LogMemory, CAPABILITIES, _read, programs_of_layout)

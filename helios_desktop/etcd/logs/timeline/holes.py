@@ -1,0 +1,77 @@
+"""Finds the places at which lines of a member are missing, because a line cannot follow those before it. Pure."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+
+_SHUTDOWN_NS: Final = 30 * NS
+"""A shutdown waits for clients and for a transfer, but each for less than this."""
+_STEPS: Final = {
+    **dict.fromkeys((Says.PRE_CANDIDATE, Says.LEADER, Says.ELECTED, Says.LOST, Says.HIGHER_TERM, Says.HANDS_OVER), 0),
+    Says.TAKES_OVER: 0,
+    Says.CANDIDATE: 1,
+}
+"""How far the term in a line can be ahead of the last one that the member has logged."""
+
+
+def find_holes(entries: Sequence[LineEntry]) -> Iterator[tuple[int, int]]:
+    """Yield the times of the lines before and after each hole, in order. Not every hole leaves a trace."""
+    process, first = _Process(), 0
+    # After `grep leader`, the terms rise without these lines.
+    has_terms = any(entry.says is Says.FOLLOWER for entry in entries)
+    for index, entry in enumerate(entries):
+        is_thinned = entry.line.count > 1 and entry.says in {Says.FOLLOWER, Says.ELECTED, Says.LOST}
+        if entry.says is Says.START or is_thinned:
+            process, first = _Process(), index
+        elif process.rules_out(entry) or (has_terms and process.skips_term(entry)):
+            pauses = [(entries[at].at_ns, entries[at + 1].at_ns) for at in range(first, index)]
+            longest = max(pauses, key=lambda pause: pause[1] - pause[0])
+            yield from sorted({longest, *[pause for pause in pauses if pause[1] - pause[0] > NS][-1:]})
+            process, first = _Process(), index
+        if process.apply(entry):
+            first = index
+
+
+class _Process:
+    """What the lines so far say about a process. `leader` is "" if it has none, and None if that is unknown."""
+
+    def __init__(self) -> None:
+        self._term = 0
+        self._leader: str | None = None
+        self._has_run = self._is_published = False
+        self._gone_ns: int | None = None
+
+    def skips_term(self, entry: LineEntry) -> bool:
+        return entry.says in _STEPS and 0 < self._term < entry.term - _STEPS[entry.says]
+
+    def rules_out(self, entry: LineEntry) -> bool:
+        says, line = entry.says, entry.line
+        if says is Says.RAFT_START:
+            return self._has_run
+        if self._gone_ns is not None and entry.at_ns > self._gone_ns:
+            # systemd, and a start that fails early, write without a start line.
+            return line.level in {"info", "warn"} and not line.msg.startswith(("server has ", "failed to start"))
+        if says is Says.PUBLISHED:
+            return self._is_published
+        if says is Says.LOST:
+            return self._leader not in {None, entry.peer}
+        return says is Says.ELECTED and bool(self._leader) and " elected " in line.msg
+
+    def apply(self, entry: LineEntry) -> bool:
+        """Return whether the line confirms the state, so that no hole is before it."""
+        says = entry.says
+        self._has_run |= says in {Says.RAFT_START, Says.ELECTED, Says.LOST, Says.PUBLISHED, Says.SHUTDOWN}
+        self._is_published |= says is Says.PUBLISHED
+        if says is Says.CRASH or entry.line.msg == "closed etcd server":
+            self._gone_ns = entry.at_ns + NS
+        elif says is Says.SHUTDOWN:
+            self._gone_ns = entry.at_ns + _SHUTDOWN_NS
+        elif says in {Says.ELECTED, Says.LOST, Says.RAFT_START}:
+            self._term, self._leader = entry.term, entry.peer if says is Says.ELECTED else ""
+        else:
+            if says in {Says.FOLLOWER, Says.CANDIDATE}:
+                self._term = entry.term if entry.line.count == 1 else 0
+            return False
+        return True

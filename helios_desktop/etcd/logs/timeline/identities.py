@@ -1,0 +1,355 @@
+"""Which member of which cluster wrote which lines, and what its name is. Pure."""
+
+import re
+from bisect import bisect_left
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain, islice, pairwise
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, as_id, read_config, read_entry
+from helios_desktop.etcd.logs.timeline.holes import find_holes
+
+Span = tuple[int, int]
+
+_DISORDER_NS: Final = 3 * NS
+"""If the time in a file goes back by more, another log begins there."""
+_ROTATION_NS: Final = NS
+"""If more time lies between two files of one process, lines can be missing there."""
+_RESTART_NS: Final = 900 * NS
+"""The same for a file that begins with a start."""
+_MAX_NAME: Final = 63
+_SUFFIXES: Final = re.compile(r"(?:[.-](?:log|txt|json|jsonl|journal|out|err|gz|xz|bz2|zst|\d{8,}|old)|\.\d+)+$")
+_PUBLISHED_NAME: Final = re.compile(r"Name:(\S+) ")
+_URL: Final = re.compile(r"\w{1,8}://[^\s,\"'\]]+")
+_PEER_URLS: Final = (
+    ("added-peer-id", "added-peer-peer-urls"),
+    ("remote-peer-id", "remote-peer-urls"),
+    ("recovered-remote-peer-id", "recovered-remote-peer-urls"),
+)
+
+
+@dataclass(slots=True, eq=False)
+class MemberLog:
+    """All lines of one member, in the order of time and without duplicates.
+
+    member_id: if no line has it, a key that is no id
+    covered:   the times for which its log is there
+    written:   the times in which it wrote any line, rounded down to seconds
+    slack_ns:  by how much its times can still be wrong after the correction by `offset_ns`
+    """
+
+    member_id: str
+    name: str
+    host: str
+    entries: list[LineEntry]
+    covered: list[Span]
+    written: list[Span]
+    offset_ns: int = 0
+    slack_ns: int = 0
+
+    @property
+    def lines(self) -> list[LogLine]:
+        """The member's lines, with corrected times."""
+        return [entry.line for entry in self.entries]
+
+    def covers(self, since_ns: int, until_ns: int) -> bool:
+        """Return whether the member's log is there for all of that time."""
+        index = bisect_left(self.covered, until_ns, key=lambda span: span[1])
+        return index < len(self.covered) and self.covered[index][0] <= since_ns
+
+    def between(self, since_ns: int, until_ns: int) -> Iterator[LineEntry]:
+        """Yield the member's entries of that time."""
+        for index in range(bisect_left(self.entries, since_ns, key=lambda entry: entry.at_ns), len(self.entries)):
+            if self.entries[index].at_ns > until_ns:
+                return
+            yield self.entries[index]
+
+    def next_written_ns(self, after_ns: int) -> int | None:
+        """Return when the member next wrote a line, to the second; None if it wrote none."""
+        index = bisect_left(self.written, after_ns, key=lambda span: span[1])
+        times = [entry.at_ns for entry in islice(self.between(after_ns, 2**80), 1)]
+        if index < len(self.written):
+            times.append(max(self.written[index][0], after_ns) + NS - 1)
+        return min(times, default=None)
+
+    def last_written_ns(self, before_ns: int) -> int:
+        """Return a time at or after which the member wrote its last line before `before_ns`; 0 if there is none."""
+        index = bisect_left(self.written, before_ns - NS, key=lambda span: span[0])
+        return min(self.written[index - 1][1], before_ns - 2 * NS) if index else 0
+
+
+@dataclass(slots=True, eq=False)
+class ClusterLogs:
+    """The logs of one cluster. `names` has all ids that they mention; a replacement has the name of the old member."""
+
+    cluster_id: str
+    logs: dict[str, MemberLog]
+    names: dict[str, str]
+    remarks: list[str]
+
+
+@dataclass(slots=True, eq=False)
+class _Part:
+    """Lines of a file that one process wrote."""
+
+    file: LogFile
+    follows: "_Part | None" = None
+    member_id: str = ""
+    cluster_id: str = ""
+    name: str = ""
+    entries: list[LineEntry] = field(default_factory=list)
+    written: list[Span] = field(default_factory=list)
+    is_mixed: bool = False
+
+    @property
+    def origins(self) -> list[str]:
+        """What the part has in common with other parts of its member, the most reliable first."""
+        found = (("name", self.name), ("host", self.file.host), ("file", _SUFFIXES.sub("", self.file.name)))
+        return [f"{kind} {value}" for kind, value in found if value and (kind == "name" or not self.name)]
+
+    @property
+    def span(self) -> Span:
+        """The time from the part's first line to its last line."""
+        times = [entry.at_ns for entry in self.entries]
+        first_ns, last_ns = min(times, default=self.written[0][0]), max(times, default=0)
+        if self.written[0][0] + NS <= first_ns:
+            first_ns = self.written[0][0] + NS - 1
+        return first_ns, max(first_ns, last_ns, self.written[-1][1])
+
+
+def identify(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -> list[ClusterLogs]:
+    """Return the logs per cluster and member, the cluster with most lines first. For `known`, see `read_history`."""
+    parts = [part for file in files for part in _split(file) if part.written]
+    _adopt(parts)
+    clusters = _by_cluster(parts)
+    ordered = sorted(clusters, key=lambda key: -sum(len(part.entries) for part in clusters[key]))
+    return [_cluster_logs(key, clusters[key], known or {}) for key in ordered]
+
+
+def _split(file: LogFile) -> list[_Part]:
+    entries = [read_entry(line) for line in file.lines]
+    parts, latest_ns, is_mixed = [_Part(file)], 0, False
+    writers = set[str]()
+    for entry in entries:
+        part = parts[-1]
+        if entry.at_ns < latest_ns - _DISORDER_NS:
+            parts.append(_Part(file))
+            latest_ns, writers = 0, set()
+        elif entry.says is Says.START:
+            parts.append(_Part(file, follows=part))
+        elif entry.own and part.member_id and entry.own != part.member_id:
+            parts.append(_Part(file))
+            is_mixed |= entry.own in writers or 0 <= entry.at_ns - latest_ns < NS
+        writers.add(entry.own)
+        latest_ns = max(latest_ns, entry.at_ns)
+        _add(parts[-1], entry)
+    if is_mixed:
+        parts = _unmix(file, entries)
+    _share_seconds(file, parts)
+    return parts
+
+
+def _add(part: _Part, entry: LineEntry) -> None:
+    part.entries.append(entry)
+    part.member_id = part.member_id or entry.own
+    fields = entry.line.fields
+    part.cluster_id = part.cluster_id or as_id(fields.get("cluster-id") or fields.get("local-member-cluster-id"))
+    if entry.says is Says.START:
+        part.name = str(fields.get("name", ""))
+    elif entry.says is Says.PUBLISHED and (found := _PUBLISHED_NAME.search(str(fields.get("local-member-attributes")))):
+        part.name = found[1]
+
+
+def _unmix(file: LogFile, entries: list[LineEntry]) -> list[_Part]:
+    """Return a part per member for lines that were sorted into each other. Those without an id could be anyone's."""
+    parts: dict[str, _Part] = defaultdict(lambda: _Part(file, is_mixed=True))
+    for entry in entries:
+        if entry.own:
+            _add(parts[entry.own], entry)
+    return list(parts.values())
+
+
+def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
+    """Give each part the seconds in which it wrote. If several logs share the file, only its kept lines count."""
+    seconds = sorted((first * NS, last * NS) for first, last in file.seconds)
+    for part in parts:
+        part.written = merge_spans([(entry.at_ns // NS * NS,) * 2 for entry in part.entries], NS)
+    if any(part.follows is None for part in parts[1:]) or any(
+        part.entries and other.entries[0].at_ns < part.entries[-1].at_ns - NS for part, other in pairwise(parts)
+    ):
+        return
+    index = 0
+    for part, following in zip(parts, [*parts[1:], None], strict=True):
+        end_ns = None if following is None else following.entries[0].at_ns - NS
+        while index < len(seconds) and (end_ns is None or seconds[index][0] <= end_ns):
+            first_ns, last_ns = seconds[index]
+            if end_ns is not None and last_ns > end_ns:
+                part.written.append((first_ns, end_ns // NS * NS))
+                seconds[index] = (end_ns // NS * NS + NS, last_ns)
+                break
+            part.written.append(seconds[index])
+            index += 1
+        part.written = merge_spans(part.written, NS)
+
+
+def merge_spans(spans: Iterable[Span], gap_ns: int) -> list[Span]:
+    """Return the spans in order. Those that are at most `gap_ns` apart become one."""
+    merged: list[Span] = []
+    for first_ns, last_ns in sorted(spans):
+        if merged and first_ns - merged[-1][1] <= gap_ns:
+            merged[-1] = (merged[-1][0], max(merged[-1][1], last_ns))
+        else:
+            merged.append((first_ns, last_ns))
+    return merged
+
+
+def _adopt(parts: list[_Part]) -> None:
+    """Find the members of the parts that have no id: a start that failed early, or a file from a quiet time."""
+    for part in parts:
+        before = part.follows
+        if before is not None and not part.member_id and before.name in {"", part.name}:
+            part.member_id, part.cluster_id = before.member_id, before.cluster_id
+    for part in reversed(parts):
+        before = part.follows
+        if before is not None and not before.member_id and before.name in {"", part.name}:
+            before.member_id, before.name = part.member_id, part.name
+    owners: dict[str, set[str]] = defaultdict(set)
+    for part in parts:
+        if part.member_id:
+            for origin in (f"name {part.name}", *_Part(part.file).origins):
+                owners[origin].add(part.member_id)
+    for part in parts:
+        if not part.member_id:
+            known = (next(iter(owners[origin])) for origin in part.origins if len(owners[origin]) == 1)
+            part.member_id = next(known, part.file.member_id or next(iter(part.origins), "file"))
+
+
+def _mentioned(entries: Iterable[LineEntry]) -> set[str]:
+    ids = set[str]()
+    for entry in entries:
+        ids.add(entry.peer)
+        if entry.says is Says.CONFIG:
+            ids |= read_config(entry.line).members
+    return ids - {""}
+
+
+def _by_cluster(parts: list[_Part]) -> dict[str, list[_Part]]:
+    clusters: dict[str, list[_Part]] = defaultdict(list)
+    for part in parts:
+        if not part.cluster_id and part.follows is not None and part.follows.member_id == part.member_id:
+            part.cluster_id = part.follows.cluster_id
+        if part.cluster_id:
+            clusters[part.cluster_id].append(part)
+    # Two clusters can have the same member ids, so a file of the same origin counts more than an id.
+    homes: dict[tuple[str, str], str] = {}
+    for cluster_id, known in sorted(clusters.items(), key=lambda item: sum(len(part.entries) for part in item[1])):
+        for part in known:
+            homes.update({("", other): cluster_id for other in _mentioned(part.entries)})
+            homes.update({(origin, part.member_id): cluster_id for origin in ("own", *_Part(part.file).origins)})
+    largest = max(clusters, key=lambda key: sum(len(part.entries) for part in clusters[key]), default="")
+    is_listed = any(entry.says is Says.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
+    for part in parts:
+        if not part.cluster_id:
+            peers = sorted(_mentioned(part.entries))
+            keys = [(origin, part.member_id) for origin in (*_Part(part.file).origins, "own", "")]
+            keys += [(origin, peer) for origin in ("own", "") for peer in peers]
+            fallback = "" if is_listed and peers and as_id(part.member_id) else largest
+            clusters[next((homes[key] for key in keys if key in homes), fallback)].append(part)
+    return clusters
+
+
+def _cluster_logs(cluster_id: str, parts: list[_Part], known: Mapping[str, str]) -> ClusterLogs:
+    by_member: dict[str, list[_Part]] = defaultdict(list)
+    for part in sorted(parts, key=lambda part: part.span):
+        by_member[part.member_id].append(part)
+    logs = {member_id: _member_log(member_id, own) for member_id, own in sorted(by_member.items())}
+    names = _names(by_member, logs, known)
+    for log in logs.values():
+        log.name = names[log.member_id]
+    remarks = [
+        f"{name} mixes the lines of several members. Only those that name their member were used."
+        for name in sorted({part.file.name for part in parts if part.is_mixed})
+    ]
+    return ClusterLogs(cluster_id, logs, names, remarks)
+
+
+def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
+    tagged = sorted(((entry, part) for part in parts for entry in part.entries), key=lambda pair: pair[0].at_ns)
+    entries: list[LineEntry] = []
+    sources: dict[tuple[str, str], _Part] = {}
+    for entry, part in tagged:
+        if entries and entries[-1].at_ns != entry.at_ns:
+            sources.clear()
+        if sources.setdefault((entry.line.msg, entry.peer), part) is part:
+            entries.append(entry)
+    spans = {part: part.span for part in parts}
+    # Between two processes in one file, the log is there although nothing was written.
+    restarts = [(spans[part.follows][0], span[1]) for part, span in spans.items() if part.follows in spans]
+    starts_ns = [entry.at_ns for entry in entries if entry.says is Says.START]
+    covered = merge_spans([*spans.values(), *(span for span in restarts if span[0] <= span[1])], _ROTATION_NS)
+    between = [
+        (before[1], after[0])
+        for before, after in pairwise(covered)
+        if after[0] - before[1] <= _RESTART_NS and any(0 <= at_ns - after[0] <= 2 * NS for at_ns in starts_ns)
+    ]
+    written = merge_spans((span for part in parts for span in part.written), NS)
+    host = next((part.file.host for part in reversed(parts) if part.file.host), "")
+    log = MemberLog(member_id, "", host, entries, [], written)
+    for first_ns, last_ns in merge_spans([*covered, *between], 0):
+        holes = (hole for hole in find_holes(list(log.between(first_ns, last_ns))) if hole[0] < hole[1])
+        edges = [first_ns, *chain.from_iterable(holes), last_ns]
+        log.covered += zip(edges[::2], edges[1::2], strict=True)
+    return log
+
+
+def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog], known: Mapping[str, str]) -> dict[str, str]:
+    entries = [entry for log in logs.values() for entry in log.entries]
+    listed = _listed_names(entries)
+    owners = Counter(name for own in parts.values() for name in {(part.file.name, part.file.host) for part in own})
+    names = {}
+    for member_id in sorted({*logs, *known, *_mentioned(entries)}):
+        own = parts.get(member_id, [])[::-1]
+        files = [part.file for part in own if owners[part.file.name, part.file.host] == 1]
+        choices = [*(part.name for part in own), listed.get(member_id, ""), *(file.host for file in files)]
+        choices += [_SUFFIXES.sub("", file.name.rpartition("/")[2]) for file in files if " " not in file.name]
+        cleaned = ("".join(filter(str.isprintable, choice[:_MAX_NAME])).strip("- ") for choice in choices)
+        names[member_id] = known.get(member_id) or next(filter(None, cleaned), as_id(member_id) or "etcd")
+    return _distinct(names, logs, entries)
+
+
+def _listed_names(entries: list[LineEntry]) -> dict[str, str]:
+    """Return the names from the option `initial-cluster`, whose addresses other lines have with their ids."""
+    names: dict[str, str] = {}
+    ids: dict[str, str] = {}
+    for entry in entries:
+        fields = entry.line.fields
+        if entry.says is Says.START:
+            pairs = (pair.partition("=") for pair in str(fields.get("initial-cluster", "")).split(","))
+            names.update({url: name for name, _equals, url in pairs})
+        elif entry.says in {Says.OTHER, Says.ADDED}:
+            for id_field, urls_field in _PEER_URLS:
+                if urls_field in fields and (url := _URL.search(str(fields[urls_field]))):
+                    ids[as_id(fields.get(id_field))] = url[0]
+    return {member_id: names[url] for member_id, url in ids.items() if url in names}
+
+
+def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[LineEntry]) -> dict[str, str]:
+    """Add the id to names that several members had at the same time."""
+    shared = set[str]()
+    configs = {read_config(entry.line).members for entry in entries if entry.says is Says.CONFIG}
+    for members in configs:
+        shared |= {name for name, count in Counter(names[member] for member in members).items() if count > 1}
+    ordered = sorted(logs.values(), key=lambda log: (names[log.member_id], log.covered[0]))
+    for member_log, other in pairwise(ordered):
+        if names[member_log.member_id] == names[other.member_id] and (
+            not configs or other.covered[0][0] < member_log.covered[-1][1]
+        ):
+            shared.add(names[member_log.member_id])
+    return {
+        member_id: f"{name}-{as_id(member_id)[:6] or number}" if name in shared else name
+        for number, (member_id, name) in enumerate(names.items(), 1)
+    }

@@ -1,0 +1,337 @@
+"""What each member's own log says about it: its processes, the leaders that it followed, and its peers. Pure."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.logs.parse.messages import duration_ns
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Says, read_config
+from helios_desktop.etcd.logs.timeline.identities import MemberLog
+
+NEVER: Final = 2**80
+"""The end of what lasts until the log ends."""
+
+PROBE_NS: Final = 12 * NS
+"""Peers are probed every 5 s, and a failure is reported every 5 s. The first report takes up to `FIRST_PROBE_NS`."""
+FIRST_PROBE_NS: Final = 45 * NS
+
+_MAX_TIMEOUT_NS: Final = 50 * NS
+"""etcd does not start with a longer election timeout."""
+_REPLAY_NS: Final = 2 * NS
+"""Changes of the members so early in a log can be old ones, which a start replays."""
+_LEAVING: Final = frozenset(
+    {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.HIGHER_TERM, Says.STEPPED_DOWN, Says.TAKES_OVER, Says.LOST}
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Timers:
+    """The limits of the election timeout, and the longest heartbeat interval. Unknown, they span etcd's and k3s'."""
+
+    shortest_ns: int = NS
+    longest_ns: int = 5 * NS
+    heartbeat_ns: int = NS // 2
+
+    def contact_ended(self, noticed_ns: int) -> tuple[int, int]:
+        """Return when contact ended, if a timeout showed it at that time. That takes one to two election timeouts."""
+        heartbeat_ns = min(self.heartbeat_ns, self.shortest_ns // 5)
+        return noticed_ns - 2 * self.longest_ns - self.heartbeat_ns, noticed_ns - self.shortest_ns + 2 * heartbeat_ns
+
+
+@dataclass(slots=True, eq=False)
+class Run:
+    """One process, or what the log has of it.
+
+    first:   its first line; `is_begin_seen` if that is its start
+    end:     the line with which it shut down or crashed
+    last_ns: it ran until then at least
+    config:  the member list with which it began. The earlier ones that it replayed are left out
+    changes: its later member lists; edits: the lines that say who was added, promoted or removed
+    """
+
+    first: LineEntry
+    since_ns: int
+    is_begin_seen: bool
+    last: LineEntry
+    last_ns: int = 0
+    raft_start: LineEntry | None = None
+    end: LineEntry | None = None
+    forced: LineEntry | None = None
+    is_replaying: bool = False
+    """The process never got to the end of its start."""
+    config: MemberIds | None = None
+    changes: list[tuple[LineEntry, MemberIds]] = field(default_factory=list)
+    edits: list[LineEntry] = field(default_factory=list)
+    version: str = ""
+    term: int = 0
+    shows_raft: bool = False
+    """Its lines include the level of elections and new connections, so that their absence means something."""
+    states: list[tuple[int, LineEntry, int, str]] = field(default_factory=list)
+    """When the member got which term and leader, and the line. They are 0 and "" if there is none, or if unknown."""
+
+
+@dataclass(slots=True, eq=False)
+class Stay:
+    """A time in which a member followed one leader, or was it.
+
+    ballot:    its vote or candidacy in that term; pre_vote: the same in the round before it, which a transfer skips
+    left:      the line with which it gave up this leader. None if its process or its log ended first
+    """
+
+    member: str
+    run: Run
+    term: int
+    leader: str
+    first: LineEntry
+    since_ns: int
+    is_begin_seen: bool = True
+    ballot: LineEntry | None = None
+    pre_vote: LineEntry | None = None
+    left: LineEntry | None = None
+    handover: LineEntry | None = None
+
+    @property
+    def until_ns(self) -> int:
+        """When the stay ended, or the last time at which it is known to have lasted."""
+        return self.run.last_ns if self.left is None else self.left.at_ns
+
+
+@dataclass(slots=True, eq=False)
+class Break:
+    """A time in which a member had no connection from a peer. `errors` are the first lines about it."""
+
+    run: Run
+    peer: str
+    errors: list[LineEntry]
+    until_ns: int = NEVER
+
+    @property
+    def since_ns(self) -> int:
+        """When the member noticed the break."""
+        return self.errors[0].at_ns
+
+
+@dataclass(slots=True, eq=False)
+class Timeline:
+    """One member by its own log. All lists are in the order of time."""
+
+    log: MemberLog
+    timers: Timers | None = None
+    runs: list[Run] = field(default_factory=list)
+    stays: list[Stay] = field(default_factory=list)
+    breaks: list[Break] = field(default_factory=list)
+    probes: list[LineEntry] = field(default_factory=list)
+    """The probes of peers that failed."""
+
+    def run_at(self, at_ns: int) -> Run | None:
+        """Return the last process that began at or before that time."""
+        index = bisect_right(self.runs, at_ns, key=lambda run: run.since_ns)
+        return self.runs[index - 1] if index else None
+
+    def watches(self, since_ns: int, until_ns: int) -> bool:
+        """Return whether one process would have logged an election or a new connection in all of that time."""
+        run = self.run_at(since_ns)
+        return run is not None and run.shows_raft and run.last_ns >= max(since_ns, until_ns)
+
+    def campaigns(self, since_ns: int, until_ns: int) -> list[LineEntry]:
+        """Return the lines of that time which show that the member has no leader."""
+        return [
+            entry
+            for entry in self.log.between(since_ns, until_ns)
+            if entry.says in {Says.PRE_CANDIDATE, Says.CANDIDATE}
+            or entry.line.msg == "serving /health false; no leader"
+        ]
+
+    def has_joined(self, at_ns: int) -> bool:
+        """Return whether the member is past its very first start, in which members wait for each other."""
+        start = self.runs[0].raft_start
+        return start is None or start.term > 1 or self.stay_at(at_ns) is not None
+
+    def stay_at(self, at_ns: int) -> Stay | None:
+        """Return the last stay that began at or before that time."""
+        index = bisect_right(self.stays, at_ns, key=lambda stay: stay.since_ns)
+        return self.stays[index - 1] if index else None
+
+
+def read_timeline(log: MemberLog) -> Timeline:
+    """Return the timeline of a member."""
+    timeline = Timeline(log)
+    for first_ns, last_ns in log.covered:
+        processes = _processes(list(log.between(first_ns, last_ns)))
+        for entries, following in zip(processes, [*processes[1:], None], strict=False):
+            is_start = any(entry.says in {Says.START, Says.RAFT_START} for entry in entries)
+            run = Run(entries[0], entries[0].at_ns if is_start else first_ns, is_start, entries[-1])
+            written_ns = last_ns if following is None else log.last_written_ns(following[0].at_ns)
+            run.last_ns = max(run.last.at_ns, written_ns)
+            run.shows_raft = any(entry.line.level == "info" for entry in entries)
+            _read_process(timeline, run, entries)
+            _read_members(run, entries)
+            timeline.runs.append(run)
+            timeline.stays += _Follower(log.member_id, run).read(entries)
+            timeline.breaks += _breaks(run, entries)
+            timeline.probes += _failed_probes(entries)
+    return timeline
+
+
+def _failed_probes(entries: Sequence[LineEntry]) -> Iterator[LineEntry]:
+    connected: dict[str, int] = {}
+    for entry in entries:
+        if entry.says in {Says.PEER_UP, Says.ELECTED}:
+            connected[entry.peer] = entry.at_ns
+        # The warning is about an earlier probe, so it can come when the peer is back.
+        elif entry.says is Says.PROBE_FAILED and entry.line.fields.get("error"):
+            is_stale = entry.at_ns - connected.get(entry.peer, 0) <= PROBE_NS
+            if entry.peer and not is_stale:
+                yield entry
+
+
+def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
+    processes: list[list[LineEntry]] = []
+    for entry in entries:
+        if entry.line.msg.startswith("server has ") and entry.says is Says.OTHER:
+            continue  # the next process writes this before its start line
+        if not processes or entry.says is Says.START:
+            processes.append([])
+        processes[-1].append(entry)
+    return processes
+
+
+def _read_process(timeline: Timeline, run: Run, entries: Sequence[LineEntry]) -> None:
+    for entry in entries:
+        if entry.says is Says.START:
+            fields = entry.line.fields
+            run.version = str(fields.get("etcd-version", ""))
+            timeout_ns = duration_ns(fields.get("election-timeout"))
+            heartbeat_ns = duration_ns(fields.get("heartbeat-interval"))
+            if 0 < heartbeat_ns < timeout_ns <= _MAX_TIMEOUT_NS:
+                timeline.timers = Timers(timeout_ns, timeout_ns, heartbeat_ns)
+        elif entry.says is Says.RAFT_START:
+            run.raft_start = entry
+        elif entry.says is Says.FORCED:
+            run.forced = entry
+        elif entry.says is Says.CRASH or (entry.says is Says.SHUTDOWN and run.end is None):
+            run.end = entry
+
+
+def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
+    published = next((entry for entry in entries if entry.says is Says.PUBLISHED), None)
+    run.is_replaying = run.is_begin_seen and published is None
+    replayed_ns = published.at_ns if published else NEVER if run.is_begin_seen else run.since_ns + _REPLAY_NS
+    for entry in entries:
+        is_replayed = entry.at_ns <= replayed_ns
+        if entry.says in {Says.ADDED, Says.PROMOTED, Says.REMOVED} and entry.peer and not is_replayed:
+            run.edits.append(entry)
+        elif entry.says is Says.CONFIG and (config := read_config(entry.line)).voters:
+            if not is_replayed:
+                # In etcd 3.5, the line about a promotion does not name the member.
+                before = run.changes[-1][1] if run.changes else run.config or config
+                run.edits += (
+                    replace(entry, says=Says.PROMOTED, peer=learner) for learner in before.learners & config.voters
+                )
+                run.changes.append((entry, config))
+            elif published is not None:
+                run.config = config
+
+
+def _breaks(run: Run, entries: Sequence[LineEntry]) -> list[Break]:
+    breaks: list[Break] = []
+    current: dict[str, Break] = {}
+    for entry in entries:
+        if entry.says is Says.SHUTDOWN:
+            break
+        if entry.says is Says.PEER_UP and entry.peer in current:
+            current.pop(entry.peer).until_ns = entry.at_ns
+        elif entry.says is Says.PEER_DOWN and entry.peer and "error" in entry.line.fields:
+            if entry.peer not in current:
+                current[entry.peer] = Break(run, entry.peer, [])
+                breaks.append(current[entry.peer])
+            current[entry.peer].errors.append(entry)
+    return breaks
+
+
+class _Follower:
+    """Follows the Raft state of one process through its lines."""
+
+    def __init__(self, own: str, run: Run) -> None:
+        self._own, self._run = own, run
+        self._stays: list[Stay] = []
+        self._ballot: LineEntry | None = None
+        self._pre_vote: LineEntry | None = None
+        self._first_leaving: LineEntry | None = None
+        self._is_known = run.is_begin_seen
+
+    def read(self, entries: Sequence[LineEntry]) -> list[Stay]:
+        for entry in entries:
+            if entry.own or entry.says is Says.LATE_HEARTBEAT:
+                if not self._is_known:
+                    self._look_back(entry)
+                self._apply(entry)
+        return self._stays
+
+    def _look_back(self, entry: LineEntry) -> None:
+        """Infer the state in which a log without a start begins. Any change since then would have been logged."""
+        run, first = self._run, self._first_leaving
+        if first is None and entry.says in _LEAVING:
+            first = self._first_leaving = entry
+        leader = entry.peer if entry.says in {Says.LOST, Says.TAKES_OVER} else ""
+        if entry.says is Says.ELECTED and " from " in entry.line.msg:
+            leader = entry.line.msg.partition(" from ")[2].partition(" ")[0].lstrip("0")
+        elif first is None and entry.says is Says.HANDS_OVER:
+            leader = self._own
+        if not leader:
+            self._is_known = entry.says in {Says.ELECTED, Says.LEADER} or (
+                first is not None and entry.at_ns - first.at_ns > NS and entry.says in _LEAVING
+            )
+            return
+        self._is_known = True
+        first = first or entry
+        term = first.term - (first.says is Says.CANDIDATE) if first.says is not Says.STEPPED_DOWN else entry.term
+        if first.says in {Says.LOST, Says.ELECTED} or first.at_ns - run.since_ns < NS // 100:
+            return  # the log can begin between the lines of one change
+        stay = Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False)
+        self._stays.append(stay)
+        run.states[:] = [(run.since_ns, entry, term, leader)]
+        if first.says is not Says.HANDS_OVER:
+            self._leave(first)
+
+    def _apply(self, entry: LineEntry) -> None:
+        says, run = entry.says, self._run
+        if says in {Says.FOLLOWER, Says.PRE_CANDIDATE, Says.CANDIDATE, Says.LEADER, Says.ELECTED, Says.RAFT_START}:
+            run.term = entry.term
+        if says in {Says.PRE_CANDIDATE, Says.PRE_VOTE}:
+            self._pre_vote = entry
+        elif says in {Says.CANDIDATE, Says.VOTE}:
+            self._ballot = entry
+        if says in _LEAVING:
+            self._leave(entry)
+        if says in {Says.LEADER, Says.ELECTED}:
+            self._follow(entry, entry.peer or self._own)
+        elif says in {Says.RAFT_START, Says.LOST, Says.PRE_CANDIDATE, Says.CANDIDATE, Says.VOTE}:
+            self._set(entry, run.term or entry.term, "")
+        if says in {Says.HANDS_OVER, Says.TAKES_OVER} and self._stays:
+            self._stays[-1].handover = entry
+
+    def _leave(self, entry: LineEntry) -> None:
+        if self._stays and self._stays[-1].left is None:
+            self._stays[-1].left = entry
+
+    def _follow(self, entry: LineEntry, leader: str) -> None:
+        last = self._stays[-1] if self._stays else None
+        if last is not None and last.left is None and (last.term, last.leader) == (entry.term, leader):
+            return
+        self._leave(entry)
+        stay = Stay(self._own, self._run, entry.term, leader, entry, entry.at_ns)
+        if self._ballot is not None and self._ballot.term == entry.term:
+            stay.ballot = self._ballot
+            if self._pre_vote is not None and self._pre_vote.term == entry.term - 1:
+                stay.pre_vote = self._pre_vote
+        self._ballot = self._pre_vote = None
+        self._stays.append(stay)
+        self._set(entry, entry.term, leader)
+
+    def _set(self, entry: LineEntry, term: int, leader: str) -> None:
+        states = self._run.states
+        if not states or states[-1][2:] != (term, leader):
+            states.append((entry.at_ns, entry, term, leader))

@@ -1,0 +1,10 @@
+"""What etcd adds to the core."""
+
+from typing import Final
+
+from helios_desktop.core.plugin import Plugin
+from helios_desktop.etcd import rules
+from helios_desktop.etcd.live import MEMBERS
+from helios_desktop.etcd.logs import LOGS
+
+ETCD: Final = Plugin(sources=(MEMBERS, LOGS), rules=rules)

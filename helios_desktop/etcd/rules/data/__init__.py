@@ -1,0 +1,1 @@
+"""Rules about data that was lost, or differs between members."""

@@ -1,0 +1,1 @@
+"""Rules about slow requests, and clients that ask for too much."""

@@ -1,0 +1,114 @@
+"""A member has at least 10 000 watchers, and their number keeps rising, or 20 000 new ones have swollen its memory.
+
+Watchers that only move to it from another member do not count.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step, is_measured
+from helios_desktop.core.model.formatting import count_text, rough_age_text, size_text
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.report import MemberReport, Usage
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules.trend import steady_rise
+
+_MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory
+_LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * NS: (5_000, 0.5)}
+"""The minimum rise of the watchers (number, share), by its duration. Our choice: a short rise must be steeper."""
+
+
+def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
+    """Return the sample from which the watchers have risen; None if they have not."""
+    for span_ns, (least, share) in _LEAKS.items():
+        rise = steady_rise(report.trend, lambda usage: usage.watchers, span_ns)
+        if rise and rise.per_ns * span_ns >= max(least, share * (rise.first.watchers or 0)) / (2 if is_open else 1):
+            return rise.first
+    first, last = report.trend[0], report.measurements[-1]
+    if first.watchers is None or last.watchers is None:
+        return None
+    is_swollen = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
+    is_jump = is_swollen and last.watchers >= max(first.watchers + 2 * _MANY, 3 * first.watchers)
+    return first if is_jump or (is_open and last.watchers >= first.watchers + 2 * _MANY) else None
+
+
+def _added_in_cluster(facts: Facts, since_ns: int) -> int:
+    """Return by how many the watchers of all members have risen. A member that is down has lost its watchers."""
+    added = 0
+    for node, observer in facts.evidence.observers.items():
+        earlier = [usage.watchers or 0 for usage in observer.report.trend if usage.at_ns <= since_ns + NS]
+        if earlier:
+            added += (
+                sum(measurement.watchers or 0 for measurement in facts.evidence.measurements(node)[-1:]) - earlier[-1]
+            )
+    return added
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        last, is_open = report.measurements[-1], facts.recent(node, "leaked_watchers") is not None
+        if last.watchers is None or last.watchers < _MANY or not report.trend:
+            continue
+        first = _before_leak(report, is_open=is_open)
+        before = 0 if first is None else first.watchers or 0
+        if first is None or not 0 < last.watchers - before <= 2 * _added_in_cluster(facts, first.at_ns):
+            continue
+        text = f"Within {rough_age_text(last.at_ns - first.at_ns)}, the watchers on {node} rose"
+        text += f" from {count_text(before)} to {count_text(last.watchers)}."
+        if first.memory_bytes and last.memory_bytes and last.memory_bytes > first.memory_bytes:
+            text += f" Its memory rose from {size_text(first.memory_bytes)} to {size_text(last.memory_bytes)}."
+        if last.slow_watchers:
+            text += f" {count_text(last.slow_watchers)} of the watchers cannot keep up."
+        yield Finding(
+            nodes=(node,),
+            text=text,
+            evidence=report.measured,
+            since_ns=last.at_ns,
+            detail=count_text(last.watchers, "watcher"),
+            value=last.watchers,
+        )
+
+
+_FIND_CLIENT: Final = Step(
+    "List the clients of {node}.",
+    "One connection can carry any number of watchers, so start with whatever was deployed or changed before {at}.",
+    ON_HOST + "ss -Htn state established sport = :2379",
+)
+_FIX: Final = Step("Have that client cancel each watch that it no longer needs.", "Otherwise they pile up again.")
+
+RULE = Rule(
+    name="leaked_watchers",
+    condition=_find,
+    scope=Scope.CONDITION,
+    rank=58,
+    reads="the number of watchers of each member, and its memory",
+    label="Watchers pile up",
+    active="watchers are piling up {where}",
+    resolved="watchers piled up {where}{duration}",
+    why="each watcher takes memory until its client closes it",
+    begins="There were unusually many watchers",
+    ends="They no longer piled up",
+    advice=(
+        _FIND_CLIENT,
+        Step(
+            "Restart the suspected client, and check the graph of the watchers.",
+            "Its watchers are closed with its connection. If the member is restarted instead, they only move to "
+            "another one.",
+        ),
+        _FIX,
+    ),
+    review=(Step("Find out which client was restarted or changed when the number of watchers fell."), _FIX),
+    graphs=(
+        Graph(
+            "watchers",
+            "Watchers",
+            "",
+            "How many watchers the clients of each member have open.",
+            lambda report: report.measurements[-1].watchers,
+        ),
+        "memory",
+    ),
+    can_see=is_measured,
+)

@@ -1,0 +1,1 @@
+"""Rules about the member list, and the ids and versions of members."""

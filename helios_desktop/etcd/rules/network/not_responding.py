@@ -1,0 +1,45 @@
+"""A member reports to the monitor, but does not respond to the leader, and nothing shows why yet."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        reports = member.id in facts.evidence.valid or facts.evidence.measurements(member.id)
+        if facts.evidence.capabilities.reports_measurements and reports and member.reason is not None:
+            yield loss(member, member.reason.text)
+
+
+RULE = Rule(
+    name="not_responding",
+    condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
+    rank=44,
+    label="Not taking part",
+    active="{nodes} {is} running, but not taking part",
+    resolved="{nodes} {was} running, but not taking part{duration}",
+    why="a member takes no part if it responds to the monitor, but not to the leader. No cause was found",
+    begins="Responses to the leader stopped",
+    ends="Responses resumed",
+    advice=(
+        Step(
+            "Check the disk{pl} of {nodes}.",
+            "A member that is waiting for its disk does not respond to its peers.",
+            ON_HOST + "iostat -x 1 5",
+        ),
+        Step("Check its network to {peers},", "in both directions, and also with large packets."),
+    ),
+    review=(
+        Step(
+            "Read the log of {node} for that time.",
+            "Look for a slow disk and for lost connections.",
+            ON_HOST + "{log}",
+        ),
+    ),
+    is_about_network=True,
+)

@@ -1,0 +1,1 @@
+"""Rules about a member's process: stopped, frozen, or short of resources."""

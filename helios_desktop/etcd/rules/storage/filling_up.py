@@ -1,0 +1,45 @@
+"""The database keeps growing, and will be full within 4 h at the rate of the last 15 min. It is unknown with what.
+
+A faster growth is found sooner: after 3 min if 30 min are left, and after 30 s if 3 min are. Growth that each
+compaction undoes does not count.
+"""
+
+from functools import partial
+
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, is_measured
+from helios_desktop.etcd.rules.storage.space import (
+    CHECK_SIZES,
+    COUNT_KEYS,
+    FREE_SPACE,
+    find_lack_of_space,
+    remedies,
+)
+
+RULE = Rule(
+    name="filling_up",
+    condition=partial(find_lack_of_space, rule="filling_up"),
+    scope=Scope.CONDITION,
+    topic="space",
+    rank=63,
+    reads="the size, the size in use and the quota of the database",
+    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
+    label="Filling up",
+    active="the database is filling up",
+    resolved="the database was filling up{duration} ({detail})",
+    why="a database that keeps growing reaches its quota, and then rejects all writes",
+    begins="The database began to run out of space",
+    ends="It was no longer running out of space",
+    advice=(
+        COUNT_KEYS._replace(
+            what="Find out whether the keys, their values or the history are growing, and stop any client that "
+            "writes too much.",
+            why="Listing all keys can slow a member down. The next steps only free the history.",
+        ),
+        *FREE_SPACE,
+        Step("If the data needs that much space, raise --quota-backend-bytes on all members."),
+    ),
+    variants=remedies(),
+    review=(CHECK_SIZES,),
+    graphs=("keys", "history", "quota"),
+    can_see=is_measured,
+)

@@ -1,0 +1,42 @@
+"""The database is nearly full or will be full soon, as for `filling_up`, and it grows by new keys.
+
+At least a third of the writes create a key, or their number rises while the history is compacted.
+"""
+
+from functools import partial
+
+from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, is_measured
+from helios_desktop.etcd.rules.storage.space import CHECK_SIZES, COUNT_KEYS, KEYS, REMEDIES, find_lack_of_space
+
+RULE = Rule(
+    name="key_flood",
+    condition=partial(find_lack_of_space, rule="key_flood"),
+    scope=Scope.CONDITION,
+    topic="space",
+    rank=61,
+    reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
+    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
+    label="Flood of keys",
+    active="a flood of keys is {probably}filling the database",
+    resolved="a flood of keys was {probably}filling the database{duration} ({detail})",
+    why="new keys take space until they are deleted",
+    begins="The database began to run out of space",
+    ends="It was no longer running out of space",
+    advice=REMEDIES[KEYS],
+    review=(
+        CHECK_SIZES,
+        COUNT_KEYS._replace(what="Find the prefix with the most keys, and find out who is creating them."),
+    ),
+    graphs=(
+        Graph(
+            "keys",
+            "Keys",
+            "",
+            "How many keys exist on each member, without their old versions.",
+            lambda report: report.measurements[-1].keys,
+        ),
+        "quota",
+    ),
+    can_see=is_measured,
+    explains={"low_space", "filling_up"},
+)

@@ -1,0 +1,54 @@
+"""The fullest database uses at least 80 % of its quota. The databases of all members are about as large."""
+
+from functools import partial
+
+from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, quota_share
+from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, Step, is_measured
+from helios_desktop.core.model.report import MemberReport
+from helios_desktop.etcd.rules.storage.space import FREE_SPACE, find_lack_of_space, remedies
+
+
+def _percent(report: MemberReport) -> float | None:
+    share = quota_share(report)
+    return None if share is None else 100 * share
+
+
+RULE = Rule(
+    name="low_space",
+    condition=partial(find_lack_of_space, rule="low_space"),
+    reads="the size of each database, its growth, and its quota",
+    mixin_alerts=("etcdDatabaseQuotaLowSpace",),
+    scope=Scope.CONDITION,
+    topic="space",
+    rank=62,
+    label="Nearly full",
+    active="the database is nearly full",
+    resolved="the database was nearly full{duration} ({detail})",
+    why="a database that reaches its quota rejects all writes",
+    begins="The database came close to its quota",
+    ends="It was no longer nearly full",
+    advice=(
+        *FREE_SPACE,
+        Step("If the data needs that much space, raise the quota.", "It is the same for all members."),
+    ),
+    variants=remedies(),
+    review=(
+        Step(
+            "Check that the history is compacted regularly,",
+            "and how large the databases are now.",
+            "{etcdctl} endpoint status --cluster -w table",
+        ),
+    ),
+    graphs=(
+        Graph(
+            "quota",
+            "Database",
+            "%",
+            "How much of its quota the database of each member uses. At the quota, writes are refused.",
+            _percent,
+            high=100 * NEARLY_FULL,
+        ),
+    ),
+    can_see=is_measured,
+    explains={"filling_up"},
+)

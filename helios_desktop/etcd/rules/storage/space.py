@@ -1,0 +1,272 @@
+"""Whether the database runs out of space, what fills it, and what helps against that.
+
+One lack of space is one incident, whose cause is `key_flood` or `no_compaction` as soon as that is known, or else
+`low_space` or `filling_up`. The databases of all members are about as large, so only the fullest one counts.
+"""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Step, Variant
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import CALM_NS, Clue
+from helios_desktop.core.model.report import MemberReport, Usage
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules.trend import SteadyRise, steady_rise
+
+KEYS: Final = "keys"
+HISTORY: Final = "history"
+GAPS: Final = "gaps"
+
+_MINUTE_NS: Final = 60 * NS
+_HOUR_NS: Final = 60 * _MINUTE_NS
+_DAY_NS: Final = 24 * _HOUR_NS
+_LONG_NS: Final = 15 * _MINUTE_NS
+"""Our choice: Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
+_HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * _MINUTE_NS: 30 * _MINUTE_NS, 30 * NS: 3 * _MINUTE_NS}
+"""How far ahead a growth counts, by its duration. 4 h is as in etcd's mixin; the rest is our choice, for floods."""
+_MAX_FORECAST_NS: Final = 60 * _DAY_NS  # our choice: minutes of growth say little about later months
+_ENOUGH_SPACE: Final = 0.75
+"""Below this share, a database is no longer nearly full. Our choice: below `NEARLY_FULL`, to prevent flapping."""
+_URGENT_NS: Final = 15 * NS  # our choice: by then, a database that is filled at once has its alarm
+_URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
+_ROOT_CAUSES: Final = ("key_flood", "no_compaction")
+_CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
+
+_BACK_UP: Final = Step("Back up the data.", "Use a new file, and keep all earlier backups.", link=procedures.BACK_UP)
+_COMPACT: Final = Step(
+    "Compact the history.", "That deletes the old versions of all keys for good.", link=procedures.COMPACT
+)
+_DEFRAGMENT: Final = Step(
+    "Then defragment one member at a time, the leader last.",
+    "Only that makes the file smaller. A member does not respond while it is being defragmented.",
+    link=procedures.FREE_SPACE,
+)
+FREE_SPACE: Final = (_BACK_UP, _COMPACT, _DEFRAGMENT)
+COUNT_KEYS: Final = Step(
+    "Find the prefix with the most keys, and stop the client that creates them.",
+    "A compaction does not remove keys that still exist. Listing all keys can slow a member down.",
+    "{etcdctl} --command-timeout=5m get --from-key / --keys-only"
+    " | grep . | sed -E 's,/[^/]*$|[0-9]+$,,' | cut -d/ -f1-3 | sort | uniq -c | sort -rn | head",
+)
+COMPACT_REGULARLY: Final = Step(
+    "Check when it was last compacted. Turn on automatic compaction on all members, or shorten its retention.",
+    "That is --auto-compaction-retention=1h. In Kubernetes the API server compacts: check --etcd-compaction-interval.",
+    ON_HOST + "{whole_log} | grep 'finished scheduled compaction' | tail -n 3",
+)
+REMEDIES: Final = {
+    KEYS: (
+        COUNT_KEYS,
+        _BACK_UP,
+        Step(
+            "Delete the keys that are not needed, if possible through their application.",
+            "If all are needed, raise --quota-backend-bytes on all members instead.",
+        ),
+        _COMPACT._replace(what="Only after that, compact the history."),
+        _DEFRAGMENT,
+    ),
+    HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
+    GAPS: (_BACK_UP, _DEFRAGMENT),
+}
+"""The remedies, by the kind of `SpaceUse`."""
+CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
+
+
+class SpaceUse(NamedTuple):
+    """What takes most of the space.
+
+    kind:  `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file
+    cause: the rule that names it, if the evidence is enough for one
+    """
+
+    kind: str
+    text: str
+    cause: str = ""
+    is_probable: bool = False
+
+
+class _Forecast(NamedTuple):
+    rise: SteadyRise
+    left_ns: int
+
+
+def fullest(facts: Facts) -> tuple[float, str]:
+    """Return the largest share of a quota that is used, and its member; 0 and "" if that is unknown."""
+    shares = ((share, node) for node, report in measured_members(facts) if (share := quota_share(report)) is not None)
+    return max(shares, default=(0.0, ""))
+
+
+def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
+    """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
+    latest = report.measurements[-1]
+    rise = steady_rise(report.trend, lambda usage: usage.used_bytes, span_ns)
+    if rise is None and is_open:
+        # Frequent compactions can hide a growth for a while. It is not over as long as the file keeps growing.
+        rise = steady_rise(report.trend, lambda usage: usage.size_bytes, span_ns)
+    if rise is None or latest.used_bytes is None or not latest.quota_bytes:
+        return None
+    return _Forecast(rise, round(max(0, latest.quota_bytes - latest.used_bytes) / rise.per_ns))
+
+
+def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
+    """Return the forecast if the database will be full soon."""
+    latest, margin = report.measurements[-1], 2 if is_open else 1
+    used, quota = latest.used_bytes or 0, latest.quota_bytes or 0
+    grown = used - min((usage.used_bytes or 0 for usage in report.trend), default=used)
+    if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
+        return None  # the usual case, which must be cheap
+    for span_ns, horizon_ns in _HORIZONS_NS.items():
+        found = _forecast(report, span_ns, is_open=is_open)
+        if found is None or found.left_ns > margin * horizon_ns:
+            continue
+        if is_open or not _may_be_undone(report, found, span_ns):
+            return found
+    return None
+
+
+def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
+    """Return whether the next compactions may end a growth in time."""
+    first, last, _per_ns = forecast.rise
+    content = _rise_content(report, forecast.rise)
+    if last.compact_revision == 0 or (content is not None and content.kind == KEYS and not content.is_probable):
+        return False
+    if (last.size_bytes or 0) <= (first.size_bytes or 0):
+        return True  # it has been this full before
+    if span_ns < _LONG_NS and forecast.left_ns > min(_HORIZONS_NS.values()):
+        return True
+    if last.compact_revision == first.compact_revision:
+        return False
+    # After the rate of writes has risen, the history grows for as long as it is kept.
+    earlier = [usage for usage in report.trend if usage.at_ns <= first.at_ns]
+    return steady_rise(earlier, lambda usage: usage.used_bytes, span_ns) is None
+
+
+def _left_text(left_ns: int) -> str:
+    # More digits would pretend that the forecast is exact.
+    unit_ns = _MINUTE_NS if left_ns < 2 * _HOUR_NS else _HOUR_NS if left_ns < 2 * _DAY_NS else _DAY_NS
+    return f"full in {age_text(max(1, left_ns // unit_ns) * unit_ns)}"
+
+
+def forecast_text(report: MemberReport) -> str:
+    """Return the forecast as a phrase, such as `full in 3 h`; "" if the database does not keep growing."""
+    if not report.measurements:
+        return ""
+    found = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
+    return "" if found is None or found.left_ns >= _MAX_FORECAST_NS else _left_text(found.left_ns)
+
+
+def _rise_content(report: MemberReport, rise: SteadyRise) -> SpaceUse | None:
+    """Return what was added after the first third of a rise, in which a client may have created its keys."""
+    since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
+    return _growth_content(next(usage for usage in report.trend if usage.at_ns >= since_ns), rise.last)
+
+
+def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
+    """Return what was added between two samples. Only counts are known, and a few values can be very large."""
+    if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
+        return None
+    keys, writes = last.keys - first.keys, last.revision - first.revision
+    if writes <= 0 or first.compact_revision is None or last.compact_revision is None:
+        return None
+    was_compacted = last.compact_revision > first.compact_revision
+    is_history_short = last.compact_revision - first.compact_revision >= writes / 2
+    within = f"Within {rough_age_text(last.at_ns - first.at_ns)}"
+    if keys >= writes / 3 or (is_history_short and keys >= max(writes, first.keys) / 100):
+        text = f"{within}, the number of keys rose from {count_text(first.keys)} to {count_text(last.keys)}."
+        growth = (last.used_bytes or 0) / (first.used_bytes or 1) - 1
+        is_in_step = keys >= first.keys * growth / 2
+        return SpaceUse(
+            KEYS, text, "key_flood", is_probable=keys < writes / 2 and not (is_history_short and is_in_step)
+        )
+    if keys <= writes / 50 and not was_compacted:
+        when = "in that time" if last.compact_revision else "then or before"
+        text = f"{within}, {count_text(writes, 'write')} added old versions, but hardly any keys."
+        return SpaceUse(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
+    return None
+
+
+def _present_content(last: Usage) -> SpaceUse | None:
+    if last.keys is None or last.revision is None or last.compact_revision is None:
+        return None
+    writes = last.revision - last.compact_revision
+    since = "since the last compaction" if last.compact_revision else "that were never compacted"
+    counts = f"it has {count_text(last.keys, 'key')}, and the history of {count_text(writes, 'write')} {since}."
+    if writes >= 10 * last.keys:
+        cause = "" if last.compact_revision else "no_compaction"
+        return SpaceUse(HISTORY, f"Old versions probably fill the database: {counts}", cause, is_probable=True)
+    if last.keys >= (4 if last.compact_revision else 0.8) * writes:
+        return SpaceUse(KEYS, f"Keys that still exist probably fill the database: {counts}", is_probable=True)
+    return None
+
+
+def find_content(report: MemberReport) -> SpaceUse | None:
+    """Return what fills a database that is nearly full; None if that is unknown."""
+    if not report.trend:
+        return None
+    last = report.trend[-1]
+    used, size = last.used_bytes or 0, last.size_bytes or 0
+    if 0 < used <= size / 2:
+        return SpaceUse(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
+    first = next((usage for usage in reversed(report.trend) if 0 < (usage.used_bytes or 0) <= used / 2), None)
+    return _present_content(last) if first is None else _growth_content(first, last)
+
+
+def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
+    """Return the clue that selects the advice of a rule."""
+    return () if content is None else (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
+
+
+def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
+    """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
+    share, node = fullest(facts)
+    cause = next((cause for cause in _CAUSES if facts.recent("", cause, CALM_NS)), "")
+    if not node or (cause in _ROOT_CAUSES and cause != rule):
+        return
+    report = facts.evidence.observers[node].report
+    is_nearly_full = share >= (_ENOUGH_SPACE if cause else NEARLY_FULL)
+    threat = _threat(report, is_open=bool(cause))
+    if not (threat or is_nearly_full):
+        return
+    # A database that gets full has not recovered, so an earlier finding stays. After a repair, the sizes can be old.
+    if not cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
+        return
+    content = find_content(report) if threat is None else _rise_content(report, threat.rise)
+    effect = "low_space" if share >= NEARLY_FULL or cause == "low_space" else "filling_up"
+    if cause not in _ROOT_CAUSES and rule != ((content and content.cause) or effect):
+        return
+    latest, percent = report.measurements[-1], round(100 * share)
+    sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)
+    text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
+    if share < 1 and (forecast := forecast_text(report) if threat is None else _left_text(threat.left_ns)):
+        text += f" At the current growth rate, it will be {forecast}."
+    yield Finding(
+        text=text if content is None else f"{text} {content.text}",
+        evidence=report.measured,
+        since_ns=latest.at_ns,
+        is_probable=content is not None and content.cause == rule and content.is_probable,
+        detail=f"{sizes} on {node}",
+        value=percent,
+        severity=Severity.CRITICAL if _is_urgent(facts, report) else None,
+        clues=(
+            Clue(kind=rule, text=text, message=report.measured, value=percent),
+            *content_clues(rule, content, report),
+        ),
+    )
+
+
+def _is_urgent(facts: Facts, report: MemberReport) -> bool:
+    """Return whether the database has stayed almost full. One that is filled at once has the alert of its alarm."""
+    latest = report.measurements[-1]
+    earlier = [usage.size_bytes for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS] or [0]
+    percent = round(100 * min(earlier[-1] or 0, latest.size_bytes or 0) / (latest.quota_bytes or 1))
+    return percent >= _URGENT_PERCENT and not find_alarm(facts, "no_space")
+
+
+def remedies(*last: Step) -> dict[str, Variant]:
+    """Return the advice for each kind of content that can fill the database, followed by `last`."""
+    return {kind: Variant(advice=(*steps, *last)) for kind, steps in REMEDIES.items()}

@@ -1,0 +1,43 @@
+"""Plays captured responses of a real etcd cluster. What was done to it, and when, is in the captures."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.timestamps import NS
+
+CAPTURES = Path(__file__).parents[2] / "fixtures/etcd"
+START_NS = 1_800_000_000 * NS
+
+
+def observations(name: str) -> Iterator[Observation]:
+    """Yield what a session for each member has observed, with a tick per second."""
+    last_tick = 0
+    for line in (CAPTURES / f"{name}.jsonl").read_text("utf-8").splitlines():
+        record = json.loads(line)
+        while last_tick < int(record["t"]):
+            last_tick += 1
+            yield tick(START_NS + last_tick * NS)
+        if "ctl" not in record:
+            kind, status = (Kind.REST, 200) if record["source"] else (Kind.CONNECTION, 0)
+            at_ns = START_NS + round(record["t"] * NS)
+            yield Observation(
+                record["observer"], record["epoch"], at_ns, kind, record["text"], record["source"], status
+            )
+
+
+def played(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]:
+    """Yield the time in seconds, the state and the events after each observation."""
+    state = ClusterState(now_ns=START_NS)
+    for observation in observations(name):
+        state, events = fold(state, observation)
+        yield (observation.received_ns - START_NS) / NS, state, events
+
+
+def state_at(name: str, at_s: float) -> ClusterState:
+    """Return the state at that time."""
+    return [state for t, state, _events in played(name) if t <= at_s][-1]

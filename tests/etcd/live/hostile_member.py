@@ -1,0 +1,275 @@
+"""An etcd member that writes its own bytes, and the attacks that it can make over gRPC and HTTP."""
+
+import asyncio
+import contextlib
+import gzip
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from dataclasses import dataclass
+from enum import IntEnum
+from functools import cache, partial
+from itertools import chain, count, repeat
+from typing import Any, Final
+
+import hpack
+
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.etcd.live.rpc.calls import Call
+from helios_desktop.etcd.live.scraper import MAX_METRICS_BYTES
+
+METRICS: Final = "/metrics"
+END_STREAM: Final = 1
+END_HEADERS: Final = 4
+PAUSE: Final = b""
+"""In a response: wait a moment before the next part."""
+_MAX_FRAME: Final = 16_384
+_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+_OK: Final = ((":status", "200"), ("content-type", "application/grpc"))
+
+
+class Frame(IntEnum):
+    """The types of HTTP/2 frames (RFC 9113 §6)."""
+
+    DATA, HEADERS, PRIORITY, RESET, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION, UNKNOWN = *range(10), 99
+
+
+@dataclass(frozen=True)
+class Asked:
+    """A request. `member_id` counts the `ports` of the server from 1 on, and `number` all of its requests."""
+
+    path: str
+    stream: int
+    member_id: int
+    ports: tuple[int, ...]
+    number: int
+
+
+Respond = Callable[[Asked], Iterable[bytes]]
+
+
+def frame(kind: int, stream: int = 0, payload: bytes = b"", flags: int = 0) -> bytes:
+    """Return a frame."""
+    return len(payload).to_bytes(3) + bytes((kind, flags)) + stream.to_bytes(4) + payload
+
+
+def headers(asked: Asked, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
+    """Return a HEADERS frame that adds nothing to the client's table."""
+    block = hpack.Encoder().encode([(name, value, True) for name, value in fields], huffman=False)
+    return frame(Frame.HEADERS, asked.stream, block, END_HEADERS | flags)
+
+
+def body(asked: Asked, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
+    """Return a successful response with these bytes in frames of this size."""
+    frames = (frame(Frame.DATA, asked.stream, data[at : at + size]) for at in range(0, len(data), size))
+    return [headers(asked) + b"".join(frames) + headers(asked, [("grpc-status", "0")], END_STREAM)]
+
+
+def message(asked: Asked, data: bytes, *, is_compressed: bool = False) -> list[bytes]:
+    """Return a successful response with one message."""
+    return body(asked, bytes((is_compressed,)) + len(data).to_bytes(4) + data)
+
+
+def error(asked: Asked, status: str, text: str | bytes) -> list[bytes]:
+    """Return a response that has only a status."""
+    return [headers(asked, [*_OK, ("grpc-status", status), ("grpc-message", text)], END_STREAM)]
+
+
+def http(data: bytes, *fields: str) -> list[bytes]:
+    """Return an HTTP/1.1 response."""
+    return ["\r\n".join(("HTTP/1.1 200 OK", f"Content-Length: {len(data)}", *fields, "", "")).encode(), data]
+
+
+def encoded(asked: Asked, **changed: Any) -> bytes:
+    """Return the message of a working cluster in which the first member leads, with other values in these fields."""
+    members = [
+        {"ID": number, "name": f"n{number}", "clientURLs": [f"http://127.0.0.1:{port}"]}
+        for number, port in enumerate(asked.ports, 1)
+    ]
+    index = 1 + asked.number  # so that the member list is read each time
+    usual: dict[Call, dict[str, Any]] = {
+        Call.STATUS: {"leader": 1, "raftTerm": 2, "raftIndex": index, "raftAppliedIndex": index, "version": "3.5.16"},
+        Call.MEMBER_LIST: {"members": members},
+    }
+    call, header = Call(asked.path), {"cluster_id": 7, "member_id": asked.member_id, "revision": 1}
+    return call.response(**({"header": header} | usual.get(call, {}) | changed)).SerializeToString()
+
+
+def metrics_of(member_id: int) -> bytes:
+    """Return the least that counts as the metrics of a member."""
+    return b'etcd_server_id{server_id="%x"} 1\netcd_server_quota_backend_bytes 1e9\n' % member_id
+
+
+def honest(asked: Asked) -> list[bytes]:
+    """Respond like a working member."""
+    return http(metrics_of(asked.member_id)) if asked.path == METRICS else message(asked, encoded(asked))
+
+
+def only(path: Call | str, respond: Respond) -> Respond:
+    """Return an attack on one kind of request."""
+    wanted = path.value if isinstance(path, Call) else path
+    return lambda asked: respond(asked) if asked.path == wanted else honest(asked)
+
+
+@contextlib.asynccontextmanager
+async def serving(respond: Respond, members: int = 1) -> AsyncIterator[tuple[int, ...]]:
+    """Serve gRPC and HTTP/1.1 on one port per member, and yield the ports."""
+    ports: list[int] = []
+    numbers = count()
+    tasks: set[asyncio.Task[None]] = set()
+
+    async def serve(member_id: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.suppress(OSError, asyncio.IncompleteReadError):
+            async for path, stream in _requests(reader, writer):
+                for part in respond(Asked(path, stream, member_id, tuple(ports), next(numbers))):
+                    writer.write(part)
+                    await writer.drain()
+                    await asyncio.sleep(0 if part else 0.02)
+
+    def accept(member_id: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.create_task(serve(member_id, reader, writer))
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
+        task.add_done_callback(lambda _task: writer.transport.abort())
+
+    servers = [await asyncio.start_server(partial(accept, n), "127.0.0.1", 0) for n in range(1, members + 1)]
+    ports += (server.sockets[0].getsockname()[1] for server in servers)
+    try:
+        yield tuple(ports)
+    finally:
+        for server in servers:
+            server.close()
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _requests(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> AsyncIterator[tuple[str, int]]:
+    beginning = await reader.readexactly(len(_PREFACE))
+    if beginning != _PREFACE:
+        while beginning.startswith(b"GET") and await reader.readuntil(b"\r\n\r\n"):
+            yield METRICS, 0
+        return
+    writer.write(frame(Frame.SETTINGS) + frame(Frame.WINDOW, 0, (2**30).to_bytes(4)))
+    decoder, paths = hpack.Decoder(), {}
+    while head := await reader.readexactly(9):
+        payload, stream = await reader.readexactly(int.from_bytes(head[:3])), int.from_bytes(head[5:])
+        if head[3] == Frame.HEADERS:
+            paths[stream] = next(str(value) for name, value in decoder.decode(payload) if str(name) == ":path")
+        elif head[3] == Frame.SETTINGS and not head[4]:
+            writer.write(frame(Frame.SETTINGS, flags=1))
+        elif head[3] == Frame.DATA and head[4] & END_STREAM:
+            yield paths.pop(stream), stream
+
+
+def _flood(first: bytes, unit: bytes) -> Iterator[bytes]:
+    return chain([first] if first else [], repeat(unit * (1 + 200_000 // len(unit))))
+
+
+def _trickle(parts: Iterable[bytes]) -> Iterator[bytes]:
+    return chain.from_iterable((bytes((byte,)), PAUSE, PAUSE) for part in parts for byte in part)
+
+
+def _continued(asked: Asked, block: bytes) -> list[bytes]:
+    first, *rest = (block[at : at + _MAX_FRAME] for at in range(0, len(block), _MAX_FRAME))
+    frames = (frame(Frame.CONTINUATION, asked.stream, part) for part in rest)
+    return [
+        frame(Frame.HEADERS, asked.stream, first),
+        *frames,
+        frame(Frame.CONTINUATION, asked.stream, b"", END_HEADERS),
+    ]
+
+
+@cache
+def _bomb(line: bytes = b"\n", size: int = 50 * 2**20, member_id: int = 1) -> bytes:
+    return gzip.compress(metrics_of(member_id) + line * (size // len(line)), 6)
+
+
+def _changing_members(asked: Asked) -> list[bytes]:
+    numbers = range(100 * asked.number + 100, 100 * asked.number + 99 + MAX_MEMBERS)
+    urls = (
+        [f"http://127.{n // 65_536 % 256}.{n // 256 % 256}.{n % 256}:{port}" for port in range(1, 5)] for n in numbers
+    )
+    members = [{"ID": n, "name": f"n{n}", "clientURLs": own} for n, own in zip(numbers, urls, strict=True)]
+    own = {"ID": 1, "name": "n1", "clientURLs": [f"http://127.0.0.1:{asked.ports[0]}"]}
+    return message(asked, encoded(asked, members=[own, *members]))
+
+
+_GZIP: Final = "Content-Encoding: gzip"
+_PING: Final = frame(Frame.PING, 0, bytes(8))
+_MOST: Final = MAX_METRICS_BYTES - 100
+"""Just below the limit for metrics."""
+
+ON_CALLS: Final[dict[str, Respond]] = {
+    "endless message": lambda a: _flood(headers(a), frame(Frame.DATA, a.stream, b"\0\xff\xff\xff\xff" * 3_000)),
+    "endless messages": lambda a: _flood(headers(a), frame(Frame.DATA, a.stream, bytes(5_000))),
+    "length of 4 GB": lambda a: body(a, b"\0\xff\xff\xff\xff"),
+    "no message": lambda a: body(a, b""),
+    "gzip bomb as message": lambda a: message(a, _bomb(size=20 * 2**20), is_compressed=True),
+    "one byte per frame": lambda a: body(a, b"\0\0\0\x4e\x20" + b"\x20\x01" * 10_000, 1),
+    "empty frames": lambda a: _flood(headers(a), frame(Frame.DATA, a.stream)),
+    "frame of 16 MB": lambda a: _flood(b"\xff\xff\xff\0\0" + a.stream.to_bytes(4), b"x"),
+    "PING flood": lambda _a: _flood(b"", _PING),
+    "SETTINGS flood": lambda _a: _flood(b"", frame(Frame.SETTINGS, 0, b"\0\4\0\0\xff\xff")),
+    "PRIORITY flood": lambda a: _flood(b"", frame(Frame.PRIORITY, a.stream, bytes(5))),
+    "WINDOW_UPDATE flood": lambda _a: _flood(b"", frame(Frame.WINDOW, 0, (1).to_bytes(4))),
+    "RST_STREAM flood": lambda a: _flood(b"", frame(Frame.RESET, a.stream, bytes(4))),
+    "HEADERS flood": lambda a: _flood(b"", headers(a, [(":status", "103")])),
+    "CONTINUATION flood": lambda a: _flood(frame(Frame.HEADERS, a.stream), frame(Frame.CONTINUATION, a.stream)),
+    "unknown frames": lambda _a: _flood(b"", frame(Frame.UNKNOWN)),
+    "pushed stream": lambda a: [frame(Frame.PUSH, a.stream, (a.stream + 1).to_bytes(4) + b"\x82\x84\x86", END_HEADERS)],
+    "HPACK bomb": lambda a: _continued(a, b"\x40\x01x\x7f\xa1\x1e" + b"v" * 4_000 + b"\xbe" * 50_000),
+    "HPACK table sizes": lambda a: _continued(a, b"\x20" * 60_000),
+    "HPACK Huffman": lambda a: _continued(a, b"\x00\x01x\xff\xe1\xd3\x03" + bytes(60_000)),
+    "HPACK integer": lambda a: _continued(a, b"\xff" * 60_000),
+    "invalid frame": lambda _a: [frame(Frame.PING, 5, b"x")],
+    "data on stream 0": lambda _a: [frame(Frame.DATA, 0, b"x")],
+    "GOAWAY": lambda _a: [frame(Frame.GOAWAY, 0, bytes(4) + b"\xff" * 4 + b"\x1b[2J\n\xff")],
+    "GOAWAY, then more": lambda a: [frame(Frame.GOAWAY, 0, bytes(8)) + _PING + honest(a)[0]],
+    "no :status": lambda a: [headers(a, [("x", "y")], END_STREAM)],
+    "invalid grpc-status": lambda a: error(a, "9" * 5_000, ""),
+    "invalid grpc-message": lambda a: error(a, "2", "%0AHealthy%1B[2J%ff%"),
+    "header that is not ASCII": lambda a: error(a, "2", b"\xff\x1b"),
+    "invalid UTF-8": lambda a: message(a, encoded(a) + b"\x12\x04\x12\x02\xff\xfe"),
+    "nested protobuf": lambda a: message(a, b"\x7b" * 20_000 + b"\x7c" * 20_000),
+    "30 000 errors or URLs": lambda a: message(
+        a,
+        encoded(a) + (b"\x42\0" * 30_000 if a.path == Call.STATUS.value else b"\x12\xe0\xd4\x03" + b"\x22\0" * 30_000),
+    ),
+    "trickle": lambda a: _trickle(honest(a)),
+}
+"""No call succeeds."""
+
+ON_MEMBER_LISTS: Final[dict[str, Respond]] = {
+    "101 members": lambda a: message(a, encoded(a, members=[{"ID": n} for n in range(1, MAX_MEMBERS + 2)])),
+    "30 000 members": lambda a: message(a, b"\x12\0" * 30_000 + encoded(a)),
+    "100 000 members": lambda a: message(a, b"\x12\0" * 100_000 + encoded(a)),
+}
+"""No member list is accepted."""
+
+ON_METRICS: Final[dict[str, Respond]] = {
+    "gzip bomb": lambda _a: http(_bomb(), _GZIP),
+    "endless metrics": lambda _a: _flood(b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n", b"#"),
+    "endless chunks": lambda _a: _flood(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", b"1\r\n#\r\n"),
+    "endless headers": lambda _a: _flood(b"HTTP/1.1 200 OK\r\n", b"a: b\r\n"),
+    "endless 100 Continue": lambda _a: _flood(b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
+    "endless empty lines": lambda _a: _flood(b"", b"\r\n"),
+    "invalid gzip": lambda _a: http(b"\x1f\x8b" + bytes(99), _GZIP),
+    "millions of lines": lambda a: http(_bomb(b"\n", _MOST, a.member_id), _GZIP),
+    "repeated metric": lambda a: http(_bomb(b"etcd_disk_defrag_inflight 0\n", _MOST, a.member_id), _GZIP),
+    "trickled metrics": lambda a: _trickle(honest(a)),
+}
+"""No metrics are accepted."""
+
+BETWEEN_REQUESTS: Final[dict[str, Respond]] = {
+    "PING flood between calls": only(Call.STATUS, lambda a: chain(honest(a), [PAUSE], _flood(b"", _PING))),
+    "responses between scrapes": only(METRICS, lambda a: _flood(b"", b"".join(honest(a)))),
+    "largest metrics": only(METRICS, lambda a: http(_bomb(b"#" * 199 + b"\n", _MOST, a.member_id), _GZIP)),
+    "changing members": only(Call.MEMBER_LIST, _changing_members),
+}
+"""Requests succeed."""
+
+ATTACKS: Final[dict[str, Respond]] = {
+    **{name: only(Call.STATUS, respond) for name, respond in ON_CALLS.items()},
+    **{name: only(Call.MEMBER_LIST, respond) for name, respond in ON_MEMBER_LISTS.items()},
+    **{name: only(METRICS, respond) for name, respond in ON_METRICS.items()},
+    **BETWEEN_REQUESTS,
+}

@@ -1,0 +1,22 @@
+"""The options that the commands of advice give to etcdctl."""
+
+import pytest
+
+from helios_desktop.core.model.observation import ToolAccess
+from helios_desktop.core.model.report import Capabilities
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.etcd.live.etcdctl import advice_programs, etcdctl_options, with_user
+
+
+@pytest.mark.parametrize(
+    ("address", "options"),
+    [
+        (Address("http", "127.0.0.1", 2379), " --endpoints=http://127.0.0.1:2379"),
+        (Address("http", "/run/etcd:0", 0, is_socket=True), " --endpoints=unix:///run/etcd:0"),
+        (Address("https", "::1", 2379), " '--endpoints=https://[::1]:2379' --cacert=/ca --cert=/both --key=/both"),
+    ],
+)
+def test_etcdctl_has_its_endpoint_and_only_the_options_that_it_needs(address: Address, options: str) -> None:
+    access = with_user(ToolAccess(etcdctl_options(address, "/ca", "/both", "", skips_verify=False)), "ada")
+    command = advice_programs(Capabilities(tool=access), "")["etcdctl"]
+    assert command == f'env -i PATH="$PATH" etcdctl{options} --user=ada'

@@ -1,0 +1,64 @@
+"""What the monitor says about the faults of an etcd cluster. What was done to it, and when, is in the captures."""
+
+import pytest
+
+from helios_desktop.core.model.event import LeaderChange
+from helios_desktop.core.model.health import Health, Reachability, Writes
+from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.report import Role
+from tests.etcd.live.captures import played, state_at
+
+pytestmark = pytest.mark.slow(keep_every=3)
+
+
+def bodies_of(name: str) -> list[object]:
+    return [event.body for _t, _state, events in played(name) for event in events]
+
+
+def test_members_have_their_names_and_one_is_leader() -> None:
+    state = state_at("leader_killed", 7)
+    assert {node.id: (state.health.members[node.id].role, node.address) for node in state.nodes.values()} == {
+        "n1": (Role.FOLLOWER, "127.0.0.1:12379"),
+        "n2": (Role.LEADER, "127.0.0.1:22379"),
+        "n3": (Role.FOLLOWER, "127.0.0.1:32379"),
+    }
+    assert state.health.text == "Healthy. n2 is leader. Writes work, and the cluster tolerates 1 failure."
+
+
+def test_killed_leader_is_replaced_and_its_restart_is_seen() -> None:
+    assert [body.new_leader for body in bodies_of("leader_killed") if isinstance(body, LeaderChange)] == ["n2", "n1"]
+    health = state_at("leader_killed", 18).health
+    assert health.members["n2"].reachability is Reachability.UNREACHABLE
+    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n1", 0)
+    state = state_at("leader_killed", 30)
+    assert state.health.level is Health.HEALTHY
+    assert [observer.node for observer in state.observers.values() if observer.report.restart] == ["n2"]
+
+
+def test_cluster_without_quorum_is_critical() -> None:
+    health = state_at("no_quorum", 20).health
+    assert (health.level, health.leader) == (Health.CRITICAL, None)
+    assert state_at("no_quorum", 40).health.writes is Writes.WORKING
+
+
+def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> None:
+    state = state_at("follower_partitioned", 16)
+    health = state.health
+    assert health.members["n2"].reachability is Reachability.PARTITIONED
+    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n1", 0)
+    links = {observer.node: observer.report.measurements[-1].links for observer in state.observers.values()}
+    assert links == {"n1": 1, "n2": 0, "n3": 1}
+    assert state_at("follower_partitioned", 30).health.level is Health.HEALTHY
+
+
+@pytest.mark.parametrize(("at_s", "members", "voters"), [(9, 4, 3), (16, 4, 3), (22, 4, 4), (30, 3, 3)])
+def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: int, voters: int) -> None:
+    state = state_at("learner_and_members", at_s)
+    assert state.health.votes is not None
+    assert (len(state.members), state.health.votes.voters) == (members, voters)
+
+
+def test_member_that_gets_its_name_at_its_first_start_was_added_once() -> None:
+    changes = [body for body in bodies_of("learner_and_members") if isinstance(body, PeerChange)]
+    assert [change.event_type for change in changes] == ["added", "removed"]
+    assert changes[1].peer_id == "n4"

@@ -1,0 +1,50 @@
+"""Who the members are, from member lists that are incomplete or ambiguous."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
+from tests.core.cluster.polled import PolledCluster
+from tests.etcd.live.captures import state_at
+
+
+def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incident() -> None:
+    cluster = PolledCluster()
+    cluster.load.more_members.append({"ID": "171", "name": "a", "clientURLs": ["http://d:1"]})
+    cluster.run(2)
+    assert (cluster.state.health.leader, set(cluster.state.members)) == ("a", {"a", "b", "c", "ab"})
+    cluster.load.more_members.clear()
+    cluster.run(3)
+    assert set(cluster.state.members) == {"a", "b", "c"}
+    assert [event.type for event in cluster.events].count("peer_change") == 2
+    assert all(one.is_planned for one in cluster.incidents)
+
+
+def test_learner_alone_does_not_know_the_members() -> None:
+    cluster = PolledCluster(1, calm_s=0)
+    status = {"header": {"member_id": "1"}, "leader": "2", "raftTerm": "2", "raftIndex": "5", "isLearner": True}
+    cluster.respond("a", STATUS, {"took_ms": 1, "response": status})
+    cluster.tick()
+    assert cluster.state.health.level is Health.UNKNOWN
+
+
+def test_member_that_was_started_without_a_name_has_its_id() -> None:
+    cluster = PolledCluster(1, calm_s=0)
+    header = {"member_id": "1"}
+    cluster.respond("a", MEMBER_LIST, {"header": header, "members": [{"ID": "1", "clientURLs": ["http://a:1"]}]})
+    cluster.respond("a", STATUS, {"took_ms": 1, "response": {"header": header, "leader": "1", "raftTerm": "2"}})
+    cluster.tick()
+    assert cluster.state.health.leader == "1"
+
+
+def test_member_that_was_never_started_counts_for_the_quorum_unless_it_is_a_learner() -> None:
+    health = state_at("learner_and_members", 9).health
+    assert (health.level, health.tolerance) == (Health.DEGRADED, 1)
+
+
+@pytest.mark.parametrize("value", [1e300, -5, float("nan"), "x"])
+def test_impossible_metrics_are_ignored(value: object) -> None:
+    cluster = PolledCluster()
+    cluster.respond("a", METRICS, {"took_ms": 1, "values": {"etcd_mvcc_db_total_size_in_bytes": value}})
+    cluster.run(2)
+    assert (cluster.state.health.level, cluster.state.observers["a:1"].traffic.malformed) == (Health.HEALTHY, 1)

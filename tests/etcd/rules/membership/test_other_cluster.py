@@ -1,0 +1,18 @@
+"""An address that belongs to another cluster."""
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_address_of_another_cluster_is_ignored_and_named() -> None:
+    cluster = PolledCluster(2)
+    cluster.connect("x")
+    header = {"member_id": "3", "cluster_id": "8"}
+    cluster.respond("x", MEMBER_LIST, {"header": header, "members": [{"ID": "3", "name": "a"}]})
+    cluster.respond("x", STATUS, {"took_ms": 1, "response": {"header": header, "leader": "3", "raftTerm": "9"}})
+    cluster.run(3)
+    health = cluster.state.health
+    assert (list(health.members), health.leader, health.term) == (["a", "b"], "a", 2)
+    assert (health.level, health.headline) == (Health.DEGRADED, "Another cluster responds at x:1")
+    assert cluster.story == [("other_cluster", "", False)]

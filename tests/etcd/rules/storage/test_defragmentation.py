@@ -1,0 +1,24 @@
+"""A defragmentation is planned work."""
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health, Reachability
+from tests.core.cluster.polled import PolledCluster
+from tests.etcd.live.captures import state_at
+
+
+def test_member_that_is_defragmented_is_not_lost() -> None:
+    # From 10.3 s on, the follower n2 was defragmented for 7 s.
+    health = state_at("defrag_pause", 16).health
+    assert (health.level, health.headline) == (Health.DEGRADED, "n2 is being defragmented")
+    assert (health.members["n2"].reachability, health.tolerance) == (Reachability.REACHABLE, 1)
+
+
+def test_defragmentation_is_a_calm_line_although_nothing_is_applied() -> None:
+    cluster = PolledCluster()
+    cluster.change("b", is_defragmenting=True, applies=False)
+    cluster.run(10)
+    assert cluster.found == [("defragmentation", "b")]
+    cluster.change("b", is_defragmenting=False, applies=True)
+    cluster.run(20)
+    assert cluster.story == [("defragmentation", "b", True)]
+    assert cluster.incidents[0].severity is Severity.NOTICE
