@@ -3,11 +3,12 @@
 from typing import Any
 
 from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.event_types import topic_of
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, Phase
-from helios_desktop.core.model.topics import Topic, topic_of
+from helios_desktop.core.model.topics import Topic
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
 from helios_gateway.simulation.engine.simulation import Simulation

@@ -20,12 +20,14 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     PendingEvent,
     PendingKey,
+    TopicState,
     Traffic,
 )
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.registry import SOURCES
 
 FOLD_VERSION: Final = 76
@@ -134,7 +136,7 @@ def restore(stored: bytes) -> ClusterState:
             decoded.setdefault("resolved_ns", 0)  # it is new in 0.4.0
         read = _decoder.decode(_encode(decoded))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
-        observers = {name: _restore_memory(observer) for name, observer in read.observers.items()}
+        observers = {name: _with_new_topics(_restore_memory(observer)) for name, observer in read.observers.items()}
     except (zlib.error, msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise CheckpointError(str(error)) from None
     plain = {field.name: getattr(read, field.name) for field in _PLAIN_FIELDS}
@@ -159,6 +161,14 @@ def _upgrade_from_0_2_0(state: object) -> None:
             source, stored = SOURCES.get(str(observer.get("source"))), observer.get("capabilities")
             if source is not None and isinstance(stored, dict):
                 observer["capabilities"] = asdict(source.reader.capabilities) | stored
+
+
+def _with_new_topics(observer: ObserverState) -> ObserverState:
+    """Add the topics that were declared after the checkpoint was stored."""
+    traffic = observer.traffic
+    new = {topic: TopicState() for topic in Topic if topic not in traffic.topics}
+    samples = tuple(replace(sample, counts=sample.counts + (0,) * len(new)) for sample in traffic.rate_samples)
+    return replace(observer, traffic=replace(traffic, topics={**traffic.topics, **new}, rate_samples=samples))
 
 
 def _restore_memory(observer: ObserverState) -> ObserverState:

@@ -36,9 +36,10 @@ from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import ConnectionEvent, Event
+from helios_desktop.core.model.event_types import PUSHED
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import MAX_MEMBERS, PUSHED, DecodedFrame, Malformed, PeerChange
+from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange
 from helios_desktop.core.model.observation import (
     CONNECTED,
     RECEIVING,

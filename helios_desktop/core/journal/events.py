@@ -11,13 +11,11 @@ from msgspec.structs import replace
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
-from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity, severity_of
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import Int64, Kind, Observation
 from helios_desktop.core.sources.registry import read_frame
 
-PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
-"""Messages that arrive every few seconds, whatever happens. No later observation completes them."""
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
 """The length up to which a message is copied into each event that follows from it. Its chunk has all of it."""
 EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"

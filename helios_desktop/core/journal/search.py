@@ -18,7 +18,7 @@ import numpy.typing as npt
 
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import check_cancelled, check_types
-from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
+from helios_desktop.core.journal.events import StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.schema import HAS_OTHER_CHARACTERS
 from helios_desktop.core.model.event import Event
@@ -30,6 +30,7 @@ from helios_desktop.core.model.event_filter import (
     visible_text,
     with_synonyms,
 )
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Kind, Observation
 
 T = TypeVar("T")

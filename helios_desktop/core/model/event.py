@@ -10,7 +10,7 @@ from typing import Any, Final, get_args
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, plain_numbers
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident
@@ -18,7 +18,7 @@ from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, State
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
-from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
+from helios_desktop.core.model.topics import Topic
 
 
 def _with_term(text: str, term: int | None) -> str:
@@ -90,7 +90,7 @@ class Gap(Struct, frozen=True, gc=False):
 
     def summary(self, event_type: str) -> str:
         if event_type == "subscription" and self.topic is not None:
-            return f"You turned {'off' if self.until_ns is None else 'on'} {TOPIC_NAMES[self.topic]}"
+            return f"You turned {'off' if self.until_ns is None else 'on'} {SUBSCRIPTIONS[self.topic].name}"
         length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
         duration = f" for {length}" if length else ""
         if self.cause == "disconnected":
@@ -297,7 +297,7 @@ class Event(Struct, frozen=True, gc=False):
         return severity_of(self.type)
 
 
-_FACT_TYPES: Final = {fact.__name__: fact for fact in get_args(Fact)}
+_FACT_TYPES: Final = {fact.__name__: fact for fact in (*Body.__subclasses__(), *get_args(Fact)) if fact is not Body}
 """Recordings contain these names: if a class is renamed, their format changes."""
 _encode: Final = msgspec.json.Encoder().encode
 

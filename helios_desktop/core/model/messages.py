@@ -41,6 +41,18 @@ MAX_ITEMS: Final = 10_000
 Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
 
+class Body(Struct, frozen=True, gc=False):
+    """The `data` of a message. Recordings contain the names of the subclasses."""
+
+    def summary(self, _event_type: str) -> str:
+        """Return one line of English for the timeline."""
+        raise NotImplementedError
+
+    def record(self) -> dict[str, object] | None:
+        """Return the guide's keys with JSON values, None if the server did not report them."""
+        raise NotImplementedError
+
+
 class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
     """An event in the uptime history: `type` is start, stop, restart, crash, election or demote (wire.md §5).
 
@@ -244,7 +256,7 @@ def _uptime_text(sent: str) -> str:
     return sent if duration_ns is None else age_text(duration_ns)
 
 
-class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
+class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
     """Uptime of one node (guide, "Uptime Update")."""
 
     current_uptime: Text
@@ -279,7 +291,7 @@ class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
         }
 
 
-class UptimeHistory(Struct, frozen=True, gc=False, omit_defaults=True):
+class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
     """All runs of a node's process, as REST reports them. Lists are oldest first (wire.md §5)."""
 
     node_id: Text = ""
@@ -342,7 +354,7 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
         )
 
 
-class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
+class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
     """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet."""
 
     index: BoundedInt | None
@@ -427,7 +439,7 @@ class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
     histogram_metrics: BoundedInt | None = None
 
 
-class Status(Struct, frozen=True, gc=False, omit_defaults=True):
+class Status(Body, frozen=True, gc=False, omit_defaults=True):
     """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1)."""
 
     node_id: Text = ""
@@ -513,7 +525,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
         }
 
 
-class StateChange(Struct, frozen=True, gc=False, omit_defaults=True):
+class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
     """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown."""
 
     old_state: Text
@@ -528,7 +540,7 @@ class StateChange(Struct, frozen=True, gc=False, omit_defaults=True):
         return {"old_state": self.old_state or None, "new_state": self.new_state, "term": self.term or None}
 
 
-class PeerChange(Struct, frozen=True, gc=False, omit_defaults=True):
+class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
     """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2)."""
 
     peer_id: Text
@@ -553,7 +565,7 @@ class HealthSummary(Struct, frozen=True, gc=False):
     total: BoundedInt
 
 
-class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
+class Latency(Body, frozen=True, gc=False, omit_defaults=True):
     """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known."""
 
     aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
@@ -576,7 +588,7 @@ class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
         return {"aggregated": {rpc: {k: getattr(stats, k) for k in keys} for rpc, stats in self.aggregated.items()}}
 
 
-class CustomMetrics(Struct, frozen=True, gc=False):
+class CustomMetrics(Body, frozen=True, gc=False):
     """The metrics in a message: those that changed, or all of them (`is_complete`), so that a missing one was removed.
 
     removed: names that no longer exist: sent as null, or found by comparing two complete sets
@@ -600,7 +612,7 @@ class CustomMetrics(Struct, frozen=True, gc=False):
         }
 
 
-class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
+class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     """An error of the gateway (guide, "Error"). Its text is only shown, and proves nothing about the node.
 
     Only the demo gateway sends the last two fields.
@@ -621,7 +633,7 @@ class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
         return {"error": self.error}
 
 
-class Pong(Struct, frozen=True, gc=False):
+class Pong(Body, frozen=True, gc=False):
     """The response to a JSON ping. It has no body."""
 
     def summary(self, _event_type: str) -> str:
@@ -631,7 +643,7 @@ class Pong(Struct, frozen=True, gc=False):
         return None
 
 
-class Unknown(Struct, frozen=True, gc=False):
+class Unknown(Body, frozen=True, gc=False):
     """A message of an unknown type."""
 
     raw: str
@@ -648,7 +660,7 @@ class Unknown(Struct, frozen=True, gc=False):
         return message.get("data") if isinstance(message, dict) else None
 
 
-class Malformed(Struct, frozen=True, gc=False):
+class Malformed(Body, frozen=True, gc=False):
     """A frame that is not a message, or a message whose body lacks what its type requires."""
 
     reason: str
@@ -659,29 +671,6 @@ class Malformed(Struct, frozen=True, gc=False):
 
     def record(self) -> dict[str, object]:
         return {"reason": self.reason, "raw": self.raw}
-
-
-Body = (
-    Status
-    | StateChange
-    | PeerChange
-    | Latency
-    | Uptime
-    | UptimeHistory
-    | Snapshot
-    | CustomMetrics
-    | ServerError
-    | Pong
-    | Unknown
-    | Malformed
-)
-"""All types of body.
-
-Each body has `summary(event_type)`, one line of English for the timeline, and `record()`: the guide's keys with JSON
-values, None if the server did not report them.
-"""
-PUSHED: Final[frozenset[type]] = frozenset({StateChange, PeerChange, Snapshot, CustomMetrics})
-"""Bodies that report a change, and would report it twice if they arrived twice."""
 
 
 class DecodedFrame(Struct, frozen=True, gc=False):

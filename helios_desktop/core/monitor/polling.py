@@ -4,30 +4,14 @@ from typing import Final
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.messages import (
-    Body,
-    CustomMetrics,
-    Latency,
-    Snapshot,
-    Status,
-    Uptime,
-    UptimeHistory,
-)
+from helios_desktop.core.model.event_types import MESSAGE_TYPES
+from helios_desktop.core.model.messages import Body, CustomMetrics, Status, UptimeHistory
 from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 PUSH_TIMEOUT_NS: Final = 30 * NS
 """Three times the slowest period: a topic that was pushed within this time need not be polled."""
-
-
-_POLLED: Final[tuple[tuple[Topic, type[Body]], ...]] = (
-    (Topic.LATENCY, Latency),
-    (Topic.UPTIME, Uptime),
-    (Topic.UPTIME, UptimeHistory),
-    (Topic.SNAPSHOT, Snapshot),
-    (Topic.CUSTOM_METRICS, CustomMetrics),
-)
 
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[Body]]:
@@ -43,7 +27,12 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
         return frozenset()  # the gateway also reports when the node runs again
     if observer.raft_disabled is not None:
         return frozenset({Status})
-    messages = {message for topic, message in _POLLED if _must_poll(observer, topic, message, now_ns)}
+    messages = {
+        body
+        for message in MESSAGE_TYPES.values()
+        for body in message.polled
+        if message.subscription and _must_poll(observer, message.subscription.topic, body, now_ns)
+    }
     is_pushing = observer.capabilities.pushes_changes
     if is_missing_status(observer, now_ns) or (not is_pushing and observer.report.reported_ns < _lost_ns(state)):
         messages.add(Status)

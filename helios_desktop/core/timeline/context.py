@@ -27,14 +27,13 @@ from helios_desktop.core.model.event import (
     NodeRestarted,
     one_line,
 )
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
@@ -273,7 +272,7 @@ def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
     for row, body in events:
         if row.type == "subscription" and isinstance(body, Gap) and body.topic is not None:
             key = "off" if body.until_ns is None else "on", row.at_ns
-            switched.setdefault(key, (row, []))[1].append(TOPIC_NAMES[body.topic])
+            switched.setdefault(key, (row, []))[1].append(SUBSCRIPTIONS[body.topic].name)
     for (word, _at_ns), (row, names) in switched.items():
-        what = "all subscriptions" if len(names) == len(TOPIC_NAMES) else names_text(names)
+        what = "all subscriptions" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
         yield replace(row, subject=f"You turned {word} {what}.", nodes=())

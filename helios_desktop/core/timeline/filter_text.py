@@ -8,9 +8,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity, types_of
 from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
-from helios_desktop.core.model.topics import Topic, types_of
+from helios_desktop.core.model.topics import Topic
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}

@@ -15,13 +15,14 @@ from msgspec.structs import replace
 
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import check_cancelled
-from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, is_periodic, periodic_events
+from helios_desktop.core.journal.events import StoredEvent, is_periodic, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import event_heads, events_with_words
 from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_budget import KeptEvents
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.row import Row, RowKind, event_row, kind_of
 

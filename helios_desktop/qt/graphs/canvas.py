@@ -32,11 +32,12 @@ from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.event_types import SUBSCRIPTIONS
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.history import History
@@ -547,7 +548,7 @@ class GraphCanvas(QWidget):
         if topic not in self._buttons:
             button = self._buttons[topic] = FlatButton("Turn on")
             button.setParent(self)
-            button.setAccessibleName(f"Turn on {TOPIC_NAMES[topic]}")
+            button.setAccessibleName(f"Turn on {SUBSCRIPTIONS[topic].name}")
             button.clicked.connect(lambda: self.view.subscribe([topic]))
         theme = self.view.theme
         self._buttons[topic].set_colours(theme.text, theme.text_secondary, theme.accent, theme.dialog_button)

@@ -12,9 +12,9 @@ from PySide6.QtWidgets import QGraphicsWidget
 
 from helios_desktop.core.graphs.bands import label_order, label_sides
 from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
+from helios_desktop.core.model.event_types import SUBSCRIPTIONS
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.qt.graphs.legend import GAP_PX, MAX_BAND_LABELS, NAME_GAP_PX, Legend
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
@@ -186,7 +186,10 @@ class Plot:
         if definition.topic is not None:
             for span in graph.off:
                 since = time_text(span.since_ns, clock_style(look.times))
-                text, x = f"You turned off {TOPIC_NAMES[definition.topic]} at {since}.", scale.clip(span.since_ns)
+                text, x = (
+                    f"You turned off {SUBSCRIPTIONS[definition.topic].name} at {since}.",
+                    scale.clip(span.since_ns),
+                )
                 self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
         for band in label_order(look.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
             sides = label_sides(band, look.bands, scale, measure_text(band.text, look.measures.axis))

@@ -9,12 +9,12 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
 from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS, TOPIC_NAMES, Topic, types_of
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
 from helios_desktop.qt.style.measures import scaled
@@ -27,15 +27,6 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, t
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, draw_text, draw_text_before
 from helios_desktop.qt.wording.connection_text import active_observers
 
-_CONTENTS: Final = {
-    Topic.STATUS: "Health, roles, terms, lag and commits",
-    Topic.STATE_CHANGES: "Elections and role changes",
-    Topic.PEER_CHANGES: "Nodes added or removed",
-    Topic.LATENCY: "Latency graphs and slow followers",
-    Topic.UPTIME: "Time since each node started",
-    Topic.SNAPSHOT: "Index, size and duration",
-    Topic.CUSTOM_METRICS: "Counters and gauges of the application",
-}
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
 _RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
 _WIDTH_PX: Final = 408
@@ -54,16 +45,16 @@ class TopicSwitch(Switch):
     def __init__(self, view: ViewContext, topic: Topic) -> None:
         super().__init__()
         self._view = view
-        self._topic = topic
+        self._subscription = SUBSCRIPTIONS[topic]
         self.traffic = ""
-        self.setAccessibleName(TOPIC_NAMES[topic])
+        self.setAccessibleName(self._subscription.name)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
 
     def show_traffic(self, traffic: str) -> None:
         """Write this at the right end."""
         if traffic != self.traffic:
             self.traffic = traffic
-            self.setAccessibleDescription(f"{_CONTENTS[self._topic]}: {traffic}")
+            self.setAccessibleDescription(f"{self._subscription.contents}: {traffic}")
             self.update()
 
     def sizeHint(self) -> QSize:
@@ -74,8 +65,8 @@ class TopicSwitch(Switch):
         """Draw the switch and its texts."""
         super().paintEvent(event)
         painter, theme = QPainter(self), self._view.theme
-        draw_text(painter, QPointF(_TEXT_AT, 14), TOPIC_NAMES[self._topic], theme.text, BODY, MEDIUM)
-        draw_text(painter, QPointF(_TEXT_AT, 31), _CONTENTS[self._topic], theme.text_tertiary, SMALL)
+        draw_text(painter, QPointF(_TEXT_AT, 14), self._subscription.name, theme.text, BODY, MEDIUM)
+        draw_text(painter, QPointF(_TEXT_AT, 31), self._subscription.contents, theme.text_tertiary, SMALL)
         ink = theme.text if self.traffic[:1].isdigit() else theme.text_tertiary
         draw_text_before(painter, QPointF(self.width(), _ROW_PX / 2), self.traffic, ink)
 
@@ -90,7 +81,7 @@ class SubscriptionsPopover(QFrame):
         self.heading = make_label("", font=ui_font(weight=SEMIBOLD))
         self.all = FlatButton("All")
         self.none = FlatButton("None")
-        self.switches = {topic: TopicSwitch(view, topic) for topic in TOPIC_NAMES}
+        self.switches = {topic: TopicSwitch(view, topic) for topic in SUBSCRIPTIONS}
         self.note = make_note(kind="")
         self._timer = QTimer(self, interval=_UPDATE_MS)
         self._build()
@@ -247,15 +238,15 @@ class SubscriptionsButton(FlatButton):
         switches = (
             Action(
                 f"subscriptions.{topic.value}",
-                f"{name} subscription",
+                f"{subscription.name} subscription",
                 partial(self._toggle, topic),
                 place,
-                tip=_CONTENTS[topic],
+                tip=subscription.contents,
                 needs=self._needs_switches,
                 is_on=partial(self._is_on, topic),
                 synonyms=f"{_SYNONYMS} peers" if topic is Topic.PEER_CHANGES else _SYNONYMS,
             )
-            for topic, name in TOPIC_NAMES.items()
+            for topic, subscription in SUBSCRIPTIONS.items()
         )
         show = Action("subscriptions.show", "&Subscriptions…", self.open, place, needs=self._needs_topics)
         return (show, *switches)

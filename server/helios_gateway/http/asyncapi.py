@@ -1,20 +1,14 @@
 """The AsyncAPI 3.0 document of the WebSocket, created from the types of its messages."""
 
 from collections.abc import Mapping
-from typing import Any, Final, get_args
+from typing import Annotated, Any, Final
 
+from msgspec import Meta, defstruct
+
+from helios_desktop.core.model.event_types import MESSAGE_TYPES, MessageType
+from helios_desktop.core.model.messages import MAX_METRICS, CustomMetrics, Metric, Pong
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.codec import (
-    DocumentedMessage,
-    ErrorMessage,
-    LatencyMessage,
-    PeerChangeMessage,
-    SnapshotMessage,
-    StateChangeMessage,
-    StatusMessage,
-    StatusUpdateMessage,
-    UptimeMessage,
-)
+from helios_desktop.core.sources.helios.codec import Envelope
 from helios_desktop.core.sources.helios.rest import SOCKET_PATH
 from helios_gateway.http.openapi import Schema, components_of, reference
 from helios_gateway.websocket.frames import (
@@ -57,10 +51,10 @@ _STATUS: Final[Schema] = {
 }
 
 _ALWAYS_SENT: Final[Mapping[str, Schema]] = {
-    StatusMessage.__name__: _STATUS,
-    StatusUpdateMessage.__name__: _STATUS,
-    PeerChangeMessage.__name__: {"required": ["event_type", "peer_id", "peer_address"]},
-    StateChangeMessage.__name__: {
+    "status": _STATUS,
+    "status_update": _STATUS,
+    "peer_change": {"required": ["event_type", "peer_id", "peer_address"]},
+    "state_change": {
         "properties": {
             "node_id": {
                 "type": "string",
@@ -68,10 +62,10 @@ _ALWAYS_SENT: Final[Mapping[str, Schema]] = {
             }
         }
     },
-    LatencyMessage.__name__: {"anyOf": [{"required": ["aggregated"]}, {"required": ["peers"]}]},
-    UptimeMessage.__name__: {"required": ["current_uptime"]},
-    SnapshotMessage.__name__: {"required": ["index"], "properties": {"index": {"type": "integer"}}},
-    ErrorMessage.__name__: {"required": ["error"]},
+    "latency": {"anyOf": [{"required": ["aggregated"]}, {"required": ["peers"]}]},
+    "uptime": {"required": ["current_uptime"]},
+    "snapshot": {"required": ["index"], "properties": {"index": {"type": "integer"}}},
+    "error": {"required": ["error"]},
 }
 """What this gateway always sends in a body. The types of the protocol are more lenient, because they also read the
 messages of the Go gateway.
@@ -108,7 +102,8 @@ must answer native pings (RFC 6455), as every WebSocket library does."""
 
 def asyncapi_document(version: str) -> dict[str, Any]:
     """Return the document without `servers`, which depends on the request."""
-    sent = {message.__struct_config__.tag: message.__name__ for message in get_args(DocumentedMessage)}
+    classes = {kind: _message_class(kind, message) for kind, message in MESSAGE_TYPES.items()}
+    sent = {kind: message.__name__ for kind, message in classes.items()}
     requests = {kind: f"{kind.capitalize()}Request" for kind in _REQUESTS}
     return {
         "asyncapi": "3.0.0",
@@ -122,7 +117,7 @@ def asyncapi_document(version: str) -> dict[str, Any]:
         "operations": _operations(list(sent), list(requests)),
         "components": {
             "messages": {kind: _message(kind, name) for kind, name in {**sent, **requests}.items()},
-            "schemas": _schemas(requests),
+            "schemas": _schemas(classes, requests),
             "securitySchemes": {
                 "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
                 "query": {
@@ -210,10 +205,20 @@ def _message(kind: str, schema: str) -> dict[str, Any]:
     return {"name": kind, "payload": reference(schema)}
 
 
-def _schemas(requests: Mapping[str, str]) -> dict[str, Schema]:
-    components = components_of([DocumentedMessage])
-    for message in get_args(DocumentedMessage):
-        components[message.__name__] = _with_envelope(components[message.__name__], _ALWAYS_SENT.get(message.__name__))
+def _message_class(kind: str, message: MessageType) -> type:
+    """Return the class of a whole message in the documented form, in which metrics are a flat map."""
+    data = Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)] if message.body is CustomMetrics else message.body
+    fields: list[Any] = [] if message.body is Pong else [("data", data)]
+    name = f"{kind.title().replace('_', '')}Message"
+    return defstruct(
+        name, fields, bases=(Envelope,), tag_field="type", tag=kind, namespace={"__doc__": message.names[kind]}
+    )
+
+
+def _schemas(classes: Mapping[str, type], requests: Mapping[str, str]) -> dict[str, Schema]:
+    components = components_of(classes.values())
+    for kind, message in classes.items():
+        components[message.__name__] = _with_envelope(components[message.__name__], _ALWAYS_SENT.get(kind))
     return {**components, **{requests[kind]: _request(kind, schema) for kind, schema in _REQUESTS.items()}}
 
 

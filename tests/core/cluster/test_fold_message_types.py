@@ -1,27 +1,26 @@
 """What a new type of message needs beside its body: each test names a place that would otherwise be forgotten."""
 
 import zlib
-from typing import get_args, get_type_hints
 
 from msgspec import Struct
 
 from helios_desktop.core.cluster import state
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.model import report
-from helios_desktop.core.model.event_types import EVENT_TYPES
+from helios_desktop.core.model.event_types import MESSAGE_TYPES, types_of
 from helios_desktop.core.model.messages import Body, Malformed, Unknown
-from helios_desktop.core.sources.helios.codec import _BODIES, _REST_BODIES
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.codec import _REST_BODIES
 from helios_desktop.core.sources.registry import SOURCES
-
-BODIES = set(get_args(Body)) - {Unknown, Malformed}
 
 
 def test_each_message_body_can_be_decoded() -> None:
-    assert {get_type_hints(decode)["return"] for decode in _REST_BODIES.values()} == BODIES
+    assert set(_REST_BODIES.values()) == set(Body.__subclasses__()) - {Unknown, Malformed}
 
 
-def test_each_message_type_is_an_event_type() -> None:
-    assert _BODIES.keys() <= EVENT_TYPES.keys()
+def test_each_topic_belongs_to_one_message_type() -> None:
+    bodies = {topic: {MESSAGE_TYPES[name].body for name in types_of(topic)} for topic in Topic}
+    assert [topic for topic in Topic if len(bodies[topic]) != 1] == []
 
 
 def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:

@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import EVENT_TYPES, PERIODIC_TYPES, Severity
-from helios_desktop.core.model.topics import Topic, types_of
+from helios_desktop.core.model.event_types import EVENT_TYPES, PERIODIC_TYPES, Severity, types_of
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)

@@ -9,8 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.event_types import topic_of
 from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic, topic_of
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_gateway.websocket.fanout import Client
 from tests.gateway.fake_clients import BOUND, FakeClients, FakeTransport
 

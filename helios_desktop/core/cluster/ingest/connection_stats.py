@@ -18,7 +18,8 @@ from helios_desktop.core.cluster.state import (
     Traffic,
 )
 from helios_desktop.core.model.event import Event, Gap
-from helios_desktop.core.model.messages import PUSHED, Unknown
+from helios_desktop.core.model.event_types import PUSHED, topic_of
+from helios_desktop.core.model.messages import Unknown
 from helios_desktop.core.model.observation import (
     RECEIVING,
     STATUS_PERIOD_NS,
@@ -29,7 +30,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import TOPICS_BY_TYPE, Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
 
 Gaps = tuple[Gap, ...]
@@ -103,7 +104,7 @@ def _count(
     if frame is None and has_topics:
         return replace(traffic, counters=counters)  # it only stands in for a message
     # The statuses of a source that is polled count as those of a subscription.
-    topic = TOPICS_BY_TYPE.get(frame.type) if frame is not None else Topic.STATUS if is_status else None
+    topic = topic_of(frame.type) if frame is not None else Topic.STATUS if is_status else None
     topics = traffic.topics
     if topic is not None:
         seen = topics[topic]

@@ -1,4 +1,4 @@
-"""The seven topics, and the messages that a client sends (guide, "Subscription Management")."""
+"""The messages that a client sends (guide, "Subscription Management")."""
 
 from typing import Final
 
@@ -10,7 +10,7 @@ from helios_desktop.core.model.topics import Topic
 
 
 def subscribe_frame(topics: frozenset[Topic]) -> str:
-    """Return a `subscribe` message for exactly these topics. It always contains all seven keys."""
+    """Return a `subscribe` message for exactly these topics. It always contains a key for each topic."""
     wanted = {topic.value: topic in topics for topic in Topic}
     return encode({"type": "subscribe", "data": wanted}).decode()
 
@@ -54,16 +54,7 @@ class _RequestEnvelope(Struct, frozen=True, gc=False):
     data: Raw = Raw()
 
 
-class _Flags(Struct, frozen=True, gc=False, forbid_unknown_fields=True):
-    status: bool = False
-    latency: bool = False
-    uptime: bool = False
-    snapshot: bool = False
-    custom_metrics: bool = False
-    state_changes: bool = False
-    peer_changes: bool = False
-
-
+_Flags: Final = msgspec.defstruct("_Flags", [(topic.value, bool, False) for topic in Topic], forbid_unknown_fields=True)
 _MAX_REASON_LENGTH: Final = 80
 _request = msgspec.json.Decoder(_RequestEnvelope).decode
 _flags = msgspec.json.Decoder(_Flags).decode

@@ -1,0 +1,93 @@
+"""The recipe for a message type (docs/contributing/architecture.md), carried out on a copy of the program."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import store
+from tests.qt.scene import Story
+
+ROOT = Path(__file__).parents[3]
+BODY = """
+class Compaction(Body, frozen=True):
+    entries: BoundedInt
+
+    def summary(self, _event_type):
+        return f"{self.entries} entries compacted"
+
+    def record(self):
+        return {"entries": self.entries}
+"""
+DECLARATION = """
+from helios_desktop.core.model.messages import Compaction
+_MESSAGES = (
+    MessageType(
+        {"compaction": "The log was truncated."},
+        Compaction,
+        EventType(Severity.WARNING, "Old entries are gone."),
+        Subscription(Topic.COMPACTIONS, "Compactions", "Removed entries"),
+    ),
+"""
+USE = """
+import sys
+from pathlib import Path
+from PySide6.QtWidgets import QApplication
+from helios_desktop.core.cluster.checkpoint import restore
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.model.event import restore_fact, store_fact
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import decode_request, subscribe_frame
+from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
+from helios_desktop.qt.window.subscriptions import SubscriptionsButton
+from helios_gateway.http.asyncapi import asyncapi_document
+from tests.core.timeline.timelines import rows_of
+from tests.qt.scene import Story, view_of
+from tests.qt.user import click
+
+app, story = QApplication([]), Story()
+story.go_live()
+story.frame("node1", "compaction", {"entries": 12})
+monitor, timeline = story.monitor, Timeline(None)
+timeline.update(LiveFeed().take(monitor.log, monitor.state, story.now_ns))
+(row,) = [row for row in rows_of(timeline) if row.type == "compaction"]
+assert "12 entries compacted" in row.text and row.severity.name == "WARNING", row
+body = monitor.log[row.event].body
+assert restore_fact(store_fact(body)) == body
+assert "compaction" in asyncapi_document("1")["components"]["messages"]
+
+assert Topic.COMPACTIONS in decode_request(subscribe_frame(monitor.topics)).topics
+button = SubscriptionsButton(view_of(story))
+button.open()
+switch = button.popover.switches[Topic.COMPACTIONS]
+assert (switch.accessibleName(), switch.isChecked()) == ("Compactions", True)
+assert switch.traffic.startswith("last "), switch.traffic
+click(switch)
+assert '"compactions":false' in subscribe_frame(monitor.topics)
+
+earlier = restore(Path(sys.argv[1]).read_bytes())
+later, _events = fold(earlier, tick(earlier.now_ns + 10**9))
+assert later.observers["node1"].traffic.topics[Topic.COMPACTIONS].count == 0
+"""
+
+
+def edit(path: Path, old: str, new: str) -> None:
+    text = path.read_text("utf-8")
+    assert text.count(old) == 1
+    path.write_text(text.replace(old, new), "utf-8")
+
+
+@pytest.mark.slow
+def test_declared_type_is_decoded_listed_subscribed_and_switched_off(tmp_path: Path, live: Story) -> None:
+    model = shutil.copytree(ROOT / "helios_desktop", tmp_path / "helios_desktop") / "core/model"
+    edit(model / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
+    edit(model / "topics.py", "\n\nALL_TOPICS", '\n    COMPACTIONS = "compactions"\n\nALL_TOPICS')
+    edit(model / "event_types.py", "\n_MESSAGES: Final = (\n", DECLARATION)
+    (tmp_path / "checkpoint").write_bytes(store(live.monitor.state))
+    environment = os.environ | {"PYTHONPATH": str(ROOT), "QT_QPA_PLATFORM": "offscreen"}
+    # With -c, the working directory comes first in the path, and so the copy is imported.
+    subprocess.run([sys.executable, "-c", USE, "checkpoint"], cwd=tmp_path, env=environment, check=True)
