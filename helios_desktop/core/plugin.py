@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from types import ModuleType
 
+from helios_desktop.core.cluster.rules.adviser import ADVISERS, Adviser
 from helios_desktop.core.cluster.rules.catalog import add_rules
 from helios_desktop.core.sources.registry import add_source
 from helios_desktop.core.sources.source import Source
@@ -15,14 +16,17 @@ class Plugin:
 
     sources: where its observations come from, and how they are read
     rules:   the package with the rules that read what only these sources report
+    adviser: its tool, its instructions, and what its measurements mean
     """
 
     sources: Sequence[Source]
     rules: ModuleType
+    adviser: Adviser
 
 
 def register(plugin: Plugin) -> None:
     """Add a plugin to the core. Doing that again changes nothing."""
     for source in plugin.sources:
         add_source(source)
+        ADVISERS[source.name] = plugin.adviser
     add_rules(plugin.rules)

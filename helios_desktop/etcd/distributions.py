@@ -134,12 +134,12 @@ def layout_of(program: str) -> str:
 
 
 def programs_of_layout(capabilities: Capabilities, period: str) -> dict[str, str]:
-    """Return `Reader.programs` for a result of `layout_of`. Without one, no command names a unit or a log."""
+    """Return the placeholders of advice for a result of `layout_of`. Without one, they name no unit or log."""
     return _programs(_LAYOUTS.get(capabilities.layout, Distribution("", "", "", "")), period, needs_sudo=False)
 
 
 def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str]:
-    """Return `Reader.programs` for the distribution that has this CA file, or else for etcd under systemd."""
+    """Return the placeholders of advice for the distribution that has this CA file, or else for etcd under systemd."""
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     return _programs(found, period, needs_sudo=needs_sudo)
 

@@ -4,7 +4,8 @@ from typing import Final
 
 from helios_desktop.core.plugin import Plugin
 from helios_desktop.etcd import rules
+from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.logs import LOGS
 
-ETCD: Final = Plugin(sources=(MEMBERS, LOGS), rules=rules)
+ETCD: Final = Plugin(sources=(MEMBERS, LOGS), rules=rules, adviser=EtcdAdviser())

@@ -46,7 +46,21 @@ MIXIN_ALERTS: Final = {
         "Known as noise: new data fills the free space first. Near the quota, `low_space` advises a defragmentation."
     ),
 }
-"""Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
+"""Each with a remark, which it needs if it has no counterpart."""
+COUNTERPARTS: Final = {
+    "etcdDatabaseQuotaLowSpace": ("low_space", "no_space"),
+    "etcdExcessiveDatabaseGrowth": ("filling_up", "key_flood", "no_compaction"),
+    "etcdGRPCRequestsSlow": ("slow_writes",),
+    "etcdHighCommitDurations": ("slow_disk",),
+    "etcdHighFsyncDurations": ("slow_disk",),
+    "etcdHighNumberOfFailedProposals": ("slow_writes", "writes_stopped"),
+    "etcdHighNumberOfLeaderChanges": ("flapping", "leader_change"),
+    "etcdInsufficientMembers": ("no_leader", "no_quorum_seen"),
+    "etcdMemberCommunicationSlow": ("slow_replication",),
+    "etcdMembersDown": ("stopped", "unreachable"),
+    "etcdNoLeader": ("no_leader", "partitioned"),
+}
+"""The rules that cover each alert."""
 _WORDS: Final = {
     "host": "its host",
     "nodes": "the member",
@@ -71,7 +85,7 @@ def fires(rule: Rule) -> str:
 
 def counterparts(alert: str) -> list[str]:
     """Return the names of the rules that cover an alert of the mixin."""
-    return [rule.name for rule in RULES.values() if alert in rule.mixin_alerts]
+    return [name for name in RULES if name in COUNTERPARTS.get(alert, ())]
 
 
 def _row(rule: Rule) -> str:

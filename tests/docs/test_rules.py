@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from helios_desktop.core.cluster.rules.catalog import RULES
-from tests.docs.rules import MIXIN_ALERTS, counterparts, fires
+from tests.docs.rules import COUNTERPARTS, MIXIN_ALERTS, counterparts, fires
 
 pytestmark = pytest.mark.slow
 
@@ -21,8 +21,9 @@ def test_rule_cannot_be_declared_without_what_it_reads_or_without_advice() -> No
         replace(RULES["stopped"], advice=())
 
 
-def test_rules_name_only_alerts_that_the_mixin_has() -> None:
-    assert {alert for rule in RULES.values() for alert in rule.mixin_alerts} <= MIXIN_ALERTS.keys()
+def test_counterparts_name_only_alerts_and_rules_that_exist() -> None:
+    assert COUNTERPARTS.keys() <= MIXIN_ALERTS.keys()
+    assert {name for names in COUNTERPARTS.values() for name in names} <= RULES.keys()
 
 
 def test_each_alert_of_the_mixin_has_a_counterpart_or_a_reason() -> None:

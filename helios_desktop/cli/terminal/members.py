@@ -10,8 +10,8 @@ from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, STRONG, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.core.cluster.rules.metrics import quota_share
 from helios_desktop.core.cluster.state import NodeState, observers_by_node
+from helios_desktop.core.graphs.definitions import WAL_FSYNC
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     age_text,
@@ -47,11 +47,19 @@ def _count(value: int | None) -> Part:
     return UNKNOWN if value is None else count_text(value)
 
 
+def _measured(key: str, figures: _Figures) -> tuple[float | None, bool]:
+    """Return the last value of a graph, and whether it is high. Only a plugin declares such graphs."""
+    graph = GRAPHS.get(key)
+    if graph is None or not figures.report.measurements:
+        return None, False
+    value = graph.value(figures.report)
+    return value, (value or 0) > graph.high
+
+
 def _fsync(figures: _Figures) -> Part:
-    graph = GRAPHS["wal_fsync"]
-    value_ms = graph.value(figures.report) if figures.report.measurements else None
+    value_ms, is_high = _measured(WAL_FSYNC, figures)
     text = latency_text(None) if value_ms is None else f"≈{latency_text(value_ms)}"
-    return text, f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
+    return text, f"{STRONG} {WARNING}" if is_high else ""
 
 
 def _latency(figures: _Figures) -> Part:
@@ -62,17 +70,16 @@ def _database(figures: _Figures) -> Part:
     size = figures.report.measurements[-1].size_bytes if figures.report.measurements else None
     if size is None:
         return UNKNOWN
-    share = quota_share(figures.report)
-    percent = "" if share is None else share_text(round(100 * share))
-    return line(
-        (percent, WARNING if 100 * (share or 0) > GRAPHS["quota"].high else ""), right((size_text(size), QUIET), 9)
-    )
+    percent, is_high = _measured("quota", figures)
+    text = "" if percent is None else share_text(round(percent))
+    return line((text, WARNING if is_high else ""), right((size_text(size), QUIET), 9))
 
 
 def _quota_bar(figures: _Figures) -> Part:
-    if (share := quota_share(figures.report)) is None:
+    percent, _is_high = _measured("quota", figures)
+    if percent is None:
         return UNKNOWN
-    filled = round(min(share, 1) * _BAR_WIDTH)
+    filled = round(min(percent / 100, 1) * _BAR_WIDTH)
     return line(("━" * filled, QUIET), ("─" * (_BAR_WIDTH - filled), cells.BORDER))
 
 

@@ -5,6 +5,7 @@ from itertools import product
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Scope
@@ -17,8 +18,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.failures import MORE_SESSIONS, explain
-from helios_desktop.etcd.rules.process.open_files import limit_text
+from helios_desktop.core.sources.net.failures import explain
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
@@ -28,8 +28,6 @@ _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
 )
-_METRICS_DUE_NS: Final = 8 * NS
-"""A session has tried the usual ports by then."""
 NO_FAULT_LOGGED: Final = "No fault logged"
 
 
@@ -84,16 +82,8 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
                     observer.connection.diagnosis,
                 )
             )
-            # A member that accepts no client can still serve its metrics on another port.
-            latest = (
-                observer.report.measurements[-1]
-                if observer.connection.phase is Phase.LIVE and observer.report.measurements
-                else None
-            )
-            if latest is not None and (limit := limit_text("It", latest)):
-                text = (
-                    f"The member is not accepting new clients. {limit} Find the client that has the most connections."
-                )
+            if observer.connection.phase is Phase.LIVE:
+                text = adviser_of([observer]).missing_status(observer.report) or text
             names.setdefault(" ".join(condition.text for condition in observer.report.conditions) or text, []).append(
                 observer.name
             )
@@ -117,48 +107,6 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
     named = {finding.cause for finding in health.findings[:1] if finding.level is not Health.HEALTHY}
     lasting = (fault for incident in state.open_incidents for fault in incident.faults if fault.until_ns is None)
     return min((fault.since_ns for fault in lasting if fault.cause in named), default=health.since_ns)
-
-
-def find_blind_spot(evidence: Evidence) -> str:
-    """Return `ClusterHealth.blind_spot`: the members without metrics, and those without any connection."""
-    text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
-    due_ns = evidence.paced(_METRICS_DUE_NS)
-    settled = {
-        node: observer.report.measured
-        for node, observer in evidence.valid.items()
-        if now_ns - max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0) >= due_ns
-    }
-    if not (text and settled):
-        return ""
-    unmeasured = [
-        node
-        for node, observation in settled.items()
-        if observation is None or now_ns - observation.received_ns >= due_ns
-    ]
-    unobserved = [
-        node
-        for node, member in evidence.state.members.items()
-        if member.is_started and node not in evidence.observers and not evidence.has_joined(node, due_ns)
-    ]
-    advice = dict.fromkeys(metrics_advice(evidence.valid[node]) for node in unmeasured)
-    sentences = [f"No metrics from {members_text(unmeasured)}. {text}", *advice] if unmeasured else []
-    if unobserved:
-        names = members_text(unobserved)
-        step = "Add" if any(map(_uses_ssh, evidence.valid.values())) else "Connect with ssh://, or add"
-        sentences.append(f"This machine has no connection to {names}. {step} an address for each.")
-    return " ".join(sentences)
-
-
-def metrics_advice(observer: ObserverState) -> str:
-    """Return what helps if a member of etcd sends a status, but no metrics."""
-    if observer.report.lacks_ssh_session:
-        return f"The node's sshd refused another session. {MORE_SESSIONS}"
-    step = "Start" if _uses_ssh(observer) else "Connect with ssh://, or start"
-    return f"{step} etcd with --listen-metrics-urls and specify that port with --metrics-port."
-
-
-def _uses_ssh(observer: ObserverState) -> bool:
-    return observer.capabilities.tool is not None and bool(observer.capabilities.tool.host)
 
 
 def _writes_text(facts: Facts, tolerance: int | None) -> str:

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.headline import find_blind_spot, sum_up, sum_up_connections
+from helios_desktop.core.cluster.headline import sum_up, sum_up_connections
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
@@ -24,6 +24,7 @@ from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import update_incidents
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
+from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Scope
@@ -333,7 +334,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         members,
         tuple(findings),
         tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
-        find_blind_spot(evidence),
+        adviser_of(evidence.state.observers.values()).blind_spot(evidence),
         is_partial,
     )
 

@@ -17,3 +17,5 @@ IN_TURN_RESTARTS: Final = 2
 """This many are enough if another member has as many, at other times. A rolling restart has one per member."""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3
+EXPIRES_DAYS: Final = 30
+"""A certificate that expires sooner is worth a note. Our choice: time to plan a renewal."""

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.headline import metrics_advice
+from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
@@ -16,6 +16,7 @@ from helios_desktop.core.model.messages import Malformed, ServerError, Status
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural, sorted_names
+from helios_desktop.core.model.series_limits import EXPIRES_DAYS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
@@ -42,7 +43,6 @@ from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, MemberSource, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import in_background
-from helios_desktop.etcd.rules.tls.certificate import EXPIRES_DAYS
 
 METRICS_WITHIN_S: Final = 6.0
 """Metrics are read every two seconds, and several ports may have to be tried."""
@@ -359,7 +359,7 @@ class MemberChecks:
         return note(
             f"No metrics {'over SSH' if session.observer.report.lacks_ssh_session else where}, so the disk, the "
             "database's quota and the links between members are unknown.",
-            metrics_advice(session.observer),
+            adviser_of([session.observer]).missing_metrics(session.observer),
         )
 
 

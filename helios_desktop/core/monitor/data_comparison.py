@@ -6,7 +6,8 @@ from itertools import chain, permutations
 from typing import Final
 
 from helios_desktop.core.cluster.health.data_comparison import ComparedData, comparisons
-from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.adviser import adviser_of
+from helios_desktop.core.cluster.rules.rule import Procedure
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.sentences import names_text, sorted_names
 from helios_desktop.core.sources.net.failures import CallError
@@ -23,11 +24,13 @@ class ComparisonResult:
     compared:     None unless at least two members were compared
     not_compared: the reason for each other member
     differences:  a sentence for each member whose revision is too low for the entries that it has applied
+    repair_url:   the instructions for members whose data differs
     """
 
     compared: ComparedData | None
     not_compared: Mapping[str, str]
     differences: tuple[str, ...] = ()
+    repair_url: str = ""
 
     @property
     def is_same(self) -> bool:
@@ -48,7 +51,7 @@ class ComparisonResult:
         if self.compared is not None and len(self.compared.groups) > 1:
             lines.append(self._advice(self.compared))
         elif self.differences:
-            lines.append(f"Back up the data of all members before you repair any: {procedures.REPAIR_DATA}")
+            lines.append(f"Back up the data of all members before you repair any: {self.repair_url}")
         return lines
 
     def _advice(self, compared: ComparedData) -> str:
@@ -64,7 +67,7 @@ class ComparisonResult:
         return (
             "A second comparison confirmed that. Back up the data of all members. Then make sure that the leader is "
             f"one of {names_text(largest)}, and replace {names_text(different)}: "
-            f"one member at a time, as described at {procedures.REPAIR_DATA}"
+            f"one member at a time, as described at {self.repair_url}"
         )
 
 
@@ -92,8 +95,9 @@ async def compare_data(
             break
     reasons = dict.fromkeys(sorted_names(get_state().members), "not connected")
     reasons |= dict.fromkeys(sessions, "its response is not a hash") | errors
+    repair_url = adviser_of(get_state().observers.values()).url(Procedure.REPAIR_DATA)
     if compared is None:
-        return ComparisonResult(None, reasons, tuple(differences.values()))
+        return ComparisonResult(None, reasons, tuple(differences.values()), repair_url)
     why = "the revisions differ" if differences else "the history was compacted between its hash and the others"
     reasons |= dict.fromkeys(compared.incomparable, why)
     if not (compared.groups or compared.incomparable):
@@ -101,7 +105,7 @@ async def compare_data(
         reasons[only] = "no other member has sent a hash"
     for node in chain.from_iterable(compared.groups):
         reasons.pop(node, None)
-    return ComparisonResult(compared if compared.groups else None, reasons, tuple(differences.values()))
+    return ComparisonResult(compared if compared.groups else None, reasons, tuple(differences.values()), repair_url)
 
 
 async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict[str, str]) -> dict[str, DataPosition]:

@@ -1,6 +1,6 @@
 """How a source translates observations into the report of a member. Readers are pure, so a replay gives the same."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
@@ -67,11 +67,8 @@ class Reader(Generic[M]):
     capabilities: those of a server until a reading names others
     read:         takes the memory, the report, any observation of that observer except a tick, and the memories of the
                   other observers of this source. No input raises an exception
-    programs:     takes a server's capabilities, which can be hostile, and the options of journalctl for an incident.
-                  Returns the placeholders for the commands of advice, such as `{etcdctl}`, quoted for a POSIX shell
     """
 
     memory: type[M]
     capabilities: Capabilities
     read: Callable[[M, MemberReport, Observation, Sequence[M]], Reading[M]]
-    programs: Callable[[Capabilities, str], Mapping[str, str]] = lambda _capabilities, _period: {}

@@ -33,7 +33,10 @@ def with_user(access: ToolAccess, user: str) -> ToolAccess:
 
 
 def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
-    """See `Reader.programs`. There is no `etcdctl` without an endpoint, or if an option has an unusual value."""
+    """Return the placeholders for the commands of advice, quoted for a POSIX shell. `capabilities` can be hostile.
+
+    There is no `etcdctl` without an endpoint, or if an option has an unusual value.
+    """
     access = capabilities.tool or ToolAccess()
     programs = programs_of(access.options.get("cacert", ""), period, needs_sudo=access.needs_sudo)
     options = {name: access.options[name] for name in _OPTIONS if name in access.options}

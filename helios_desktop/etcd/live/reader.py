@@ -26,7 +26,6 @@ from helios_desktop.core.model.report import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reader, Reading
 from helios_desktop.etcd.live import metrics
-from helios_desktop.etcd.live.etcdctl import advice_programs
 from helios_desktop.etcd.live.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.etcd.live.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
 from helios_desktop.etcd.live.metrics import Scrape
@@ -362,4 +361,4 @@ def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Obser
     return memory, replace(report, data_hashes=data_hashes)
 
 
-READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read, programs=advice_programs)
+READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read)

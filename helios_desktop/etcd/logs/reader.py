@@ -24,7 +24,6 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reader, Reading
-from helios_desktop.etcd.distributions import programs_of_layout
 
 NAME: Final = "etcd logs"
 """The name of the source. It is no scheme, so no address can have it."""
@@ -141,4 +140,4 @@ def _with_state(
     return memory, with_status(report, status, observation)
 
 
-READER: Final = Reader(LogMemory, CAPABILITIES, _read, programs_of_layout)
+READER: Final = Reader(LogMemory, CAPABILITIES, _read)

@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.health.replication import LinkHealth, find_link
 from helios_desktop.core.cluster.history.series import MAX_METRICS
 from helios_desktop.core.cluster.incidents.advice import node_steps
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import one_line
@@ -38,7 +39,6 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.etcd.rules.storage.space import forecast_text
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -291,7 +291,7 @@ class NodeDetails(DetailsPage):
             if not found or found[-1].size_bytes is None:
                 return UNKNOWN
             size = size_text(found[-1].size_bytes, found[-1].quota_bytes)
-            return ", ".join(filter(None, (size, forecast_text(reports[node.id]))))
+            return ", ".join(filter(None, (size, adviser_of(own.values()).forecast(reports[node.id]))))
 
         def certificate(node: NodeState) -> str:
             known = reports.get(node.id, MemberReport()).certificate

@@ -11,7 +11,6 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import role_spans
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
@@ -23,6 +22,7 @@ from helios_desktop.core.recordings import state_at
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_desktop.etcd.rules import procedures
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note

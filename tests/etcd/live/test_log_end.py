@@ -3,12 +3,12 @@
 import pytest
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.etcd.live.log_end import LOG_END, LogEnd, log_end_of
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from helios_desktop.etcd.rules import procedures
 from tests.etcd.live.polled import PolledCluster
 from tests.etcd.logs.said import ZERO_NS, fatal, ready, said, start, text_of
 

@@ -8,9 +8,9 @@ from PySide6.QtGui import QDesktopServices, QGuiApplication
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.health.connectivity import peer_links
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.etcd.rules import procedures
 from helios_desktop.qt.inspector.connectivity_drawing import MAX_NODES, draw_connectivity
 from helios_desktop.qt.inspector.details_page import pretty, steps
 from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDetails

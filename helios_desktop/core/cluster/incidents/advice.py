@@ -1,56 +1,29 @@
-"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members.
+"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members."""
 
-Commands only read, and are built here when they are shown. Each value in them is checked here too, because the state
-can come from the checkpoint of a stranger's recording.
-"""
-
-import re
-import shlex
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.rules.commands import host_of
+from helios_desktop.core.cluster.rules.rule import Rule, Step, Variant
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
-from helios_desktop.core.model.observation import ToolAccess
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.address import WILDCARD_HOSTS
 from helios_desktop.core.sources.net.failures import explain
-from helios_desktop.core.sources.registry import SOURCES
 
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
-_PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
-_PLAIN_HOST: Final = re.compile(r"[\w:][\w.:-]*", re.ASCII)
-_SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")
-_SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
-_FOR_ROOT: Final = ("journalctl ", "dmesg ", "nft ", "ss ")
-"""For other users, these programs fail, or leave things out without an error."""
 TimeText = Callable[[int], str]
 """Formats a time in nanoseconds since the Unix epoch."""
-
-
-class _Logins(NamedTuple):
-    """The arguments of ssh for the machine of a member, and for one that should reach it; none to run it here.
-
-    tool:    for the machine from which the monitor reaches the server that `{etcdctl}` asks
-    members: by login, the member whose machine it reaches
-    """
-
-    own: tuple[str, ...]
-    peer: tuple[str, ...]
-    tool: tuple[str, ...]
-    members: Mapping[tuple[str, ...], str]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
@@ -91,31 +64,14 @@ def _fault_steps(
     }
     others = f"its peers {words['peers']}" if len(state.members.keys() - {node}) > 1 else words["peers"]
     words["ends"] = f"{words['host']} and {others}" if len(nodes) == 1 else "the members"
-    period, server = _period(fault.since_ns, over_ns), _best_server(state, nodes)
-    programs = dict(SOURCES[server.source].reader.programs(server.capabilities, period))
-    has_procedures = bool(programs)
-    tool = server.capabilities.tool
-    login = _ssh_arguments(tool)
-    if tool is not None and tool.host and not login:
-        programs.pop("etcdctl", None)  # on this machine, its endpoint would be another server
-    arguments = programs | _address_arguments(state, node) | {"period": period}
-    members = {_proved_login(state, member): member for member in state.members}
-    logins = _Logins(_own_login(state, node), _peer_login(state, nodes) or login, login, members)
     found = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
         found[0] = found[0]._replace(why=f"{found[0].why} {example}".lstrip())
-    return [
-        Step(
-            step.what.format_map(words),
-            step.why.format_map(words),
-            _command(step.command, arguments, logins),
-            step.link if has_procedures else "",
-        )
-        for step in found
-    ]
+    found = [step._replace(what=step.what.format_map(words), why=step.why.format_map(words)) for step in found]
+    return adviser_of(state.observers.values()).complete(found, state, nodes, _period(fault.since_ns, over_ns))
 
 
 def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bool) -> list[Step]:
@@ -151,97 +107,6 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
             nodes = sorted(nodes_of(incident.alike(fault)), key=node.__ne__)
             found += _fault_steps(fault, nodes, incident.clues, state, time_text)
     return found or list(_lag_steps(state, node))
-
-
-def _address_arguments(state: ClusterState, node: str) -> dict[str, str]:
-    """Return the member's own address for a command. That of our connection can be a tunnel or an SSH server."""
-    host = _host(state, node)
-    if not _PLAIN_HOST.fullmatch(host):
-        return {}
-    port = state.members[node].address.rpartition(":")[2]
-    endpoint = f"'[{host}]:{port}'" if ":" in host else f"{host}:{port}"
-    return {"host": host} | ({"port": port, "endpoint": endpoint} if port.isdecimal() else {})
-
-
-def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
-    """Return the server that a command should ask: a voter that is well, and if possible not the leader."""
-
-    def doubts(observer: ObserverState) -> tuple[object, ...]:
-        member = state.health.members.get(observer.node or "")
-        is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
-        is_leader = member is not None and member.role is Role.LEADER
-        has_no_programs = not SOURCES[observer.source].reader.programs(observer.capabilities, "")
-        return has_no_programs, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
-
-    return min(state.observers.values(), key=doubts, default=ObserverState(""))
-
-
-def _ssh_arguments(access: ToolAccess | None) -> tuple[str, ...]:
-    """Return the arguments of ssh for the machine; none if there is none, or if a recording has planted others."""
-    if access is None:
-        return ()
-    settings = {name: access.ssh_settings[name] for name in _SSH_SETTINGS if name in access.ssh_settings}
-    if not all(map(_SSH_VALUE.fullmatch, (access.host, *settings.values()))):
-        return ()
-    return (*(f"-o{name}={value}" for name, value in settings.items()), access.host)
-
-
-def _proved_login(state: ClusterState, node: str) -> tuple[str, ...]:
-    """Return the login with which the monitor has reached the machine of a member; none if it has not."""
-    known = (observer.capabilities.tool for observer in state.observers.values() if observer.node == node)
-    return _ssh_arguments(next((tool for tool in known if tool is not None and tool.is_own_host), None))
-
-
-def _own_login(state: ClusterState, node: str) -> tuple[str, ...]:
-    """Return the login that has worked, or else the member's host."""
-    host = _host(state, node)
-    return _proved_login(state, node) or ((host,) if _PLAIN_HOST.fullmatch(host) and not _is_loopback(host) else ())
-
-
-def _peer_login(state: ClusterState, nodes: Sequence[str]) -> tuple[str, ...]:
-    """Return the login for the other end of a link to the first member. Its address may be of no use from here."""
-    ends = (node for node in nodes[1:] if node in state.health.members and not state.health.members[node].is_lost)
-    return next(filter(None, (_proved_login(state, node) for node in ends)), ())
-
-
-def _command(template: str, arguments: Mapping[str, str], logins: _Logins) -> str:
-    """Fill in a command. If it is for another machine, it runs there with ssh."""
-    try:
-        command = template.removeprefix(ON_HOST).format_map(arguments)
-    except KeyError:
-        return ""
-    if template.removeprefix(ON_HOST).startswith(_FOR_ROOT):
-        command = arguments.get("sudo", "") + command
-    is_tool = "{etcdctl}" in template
-    if is_tool:
-        login = logins.tool
-    elif template.startswith(ON_HOST):
-        login = logins.own
-    else:
-        login = logins.peer if "{host}" in template or "{endpoint}" in template else ()
-    if not login:
-        return command
-    may_ask = is_tool or command.startswith("sudo ")  # for a password
-    host = shlex.join(["-t", *login] if may_ask else login)
-    if not _PLAIN_WORDS.fullmatch(command):
-        # Double quotes are easier to read, but the shell expands these characters within them.
-        command = f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command)
-    return f"ssh {host} {command}{_destination_comment(login, logins.members.get(login, ''))}"
-
-
-def _destination_comment(login: Sequence[str], member: str) -> str:
-    """Return a comment that names the machine, if the login only borrows the settings of the host that it names.
-
-    It has only plain words, because an interactive zsh has no comments, and passes them on to the remote shell.
-    """
-    address = next((word.partition("=")[2] for word in login if word.startswith("-oHostName=")), "")
-    name = member if _PLAIN_HOST.fullmatch(member) else address
-    is_plain = address and all(map(_PLAIN_HOST.fullmatch, (name, login[-1])))
-    return f" # runs on {name}, with the SSH settings of {login[-1]}" if is_plain else ""
-
-
-def _is_loopback(host: str) -> bool:
-    return host in ("localhost", "::1") or host.startswith("127.")
 
 
 def _period(since_ns: int, over_ns: int | None) -> str:
@@ -299,15 +164,8 @@ def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
         yield Step(what, "It is behind, and does not count towards committing new entries until it has caught up.")
 
 
-def _host(state: ClusterState, node: str) -> str:
-    """Return the host in the address of a member; "" if that is unknown."""
-    address = state.members[node].address if node in state.members else ""
-    host = address.rpartition("://")[2].rpartition(":")[0].strip("[]")
-    return "" if host in WILDCARD_HOSTS else host
-
-
 def _find_hosts(state: ClusterState) -> dict[str, str]:
     """Return the host of each member; its id if several are on one host, like those of the demo."""
-    hosts = {node: _host(state, node) for node in state.members}
+    hosts = {node: host_of(state, node) for node in state.members}
     counts = Counter(hosts.values())
     return {node: host if host and counts[host] == 1 else node for node, host in hosts.items()}

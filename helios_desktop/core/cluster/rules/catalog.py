@@ -17,7 +17,7 @@ GRAPHS: Final[dict[str, Graph]] = {}
 
 
 def add_rules(package: ModuleType) -> None:
-    """Add the rules in a package and its folders."""
+    """Add the rules in a package and its folders. One with a known name takes the place of that rule."""
     names = (found.name for found in walk_packages(package.__path__, f"{package.__name__}.") if found.name != __name__)
     MODULES.update((module.RULE.name, module) for module in map(import_module, names) if hasattr(module, "RULE"))
     ordered: list[Rule] = sorted((module.RULE for module in MODULES.values()), key=lambda rule: rule.rank)

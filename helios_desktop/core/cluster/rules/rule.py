@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
@@ -26,7 +26,10 @@ HEALTH: Final = "health"
 SILENCE: Final = frozenset({"unreachable", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication", "slow_requests", "failed_requests"})
 STALLS: Final = DELAYS | {"not_applying"}
-"""For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself."""
+"""For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself.
+
+Here and wherever else a rule is named, it may be that of a plugin. If that is absent, the name matches nothing.
+"""
 ON_HOST: Final = "ssh {host} "
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
@@ -39,6 +42,22 @@ class Scope(Enum):
     CONDITION = auto()  # it is independent of the causes. Unless it `disturbs`, it has an incident of its own
 
 
+class Query(StrEnum):
+    """For `Step.command`: what the cluster's own tool is asked. Its `Adviser` knows the command, if there is one."""
+
+    MEMBER_LIST = "{member_list}"
+    STATUS = "{status}"
+
+
+class Procedure(StrEnum):
+    """For `Step.link`: a change to the cluster. Its `Adviser` knows where the instructions are, if there are any."""
+
+    BACK_UP = auto()
+    CHANGE_MEMBERS = auto()
+    REPAIR_DATA = auto()
+    REPLACE_MEMBER = auto()
+
+
 class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
@@ -46,9 +65,9 @@ class Step(NamedTuple):
     the two sides of its links.
 
     command: it only reads. It can contain `{host}`, `{endpoint}`, its `{port}`, `{period}` for the options of
-             journalctl, and the names in `Reader.programs`. It is left out if one of them is unknown. After `ON_HOST`,
-             it runs on the member's machine. Over SSH, another one with the member's address runs on a peer's
-    link:    for a step that changes something, one of the `procedures`. It is left out for other servers than etcd
+             journalctl, and what the cluster's `Adviser` knows, such as `{log}`. It is left out if one of them is
+             unknown. After `ON_HOST`, it runs on the member's machine
+    link:    for a step that changes something: a `Procedure`, or in the rule of a plugin the URL of its instructions
     """
 
     what: str
@@ -127,7 +146,6 @@ class Rule:
     members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, and `{where}`.
 
     reads:      the signals that its condition uses, as a phrase for `docs/rules.md`
-    mixin_alerts: the alerts of etcd's monitoring mixin to which it is a counterpart
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
@@ -156,7 +174,6 @@ class Rule:
     name: str
     condition: Condition
     reads: str
-    mixin_alerts: Sequence[str] = ()
     scope: Scope = Scope.CAUSE
     rank: int
     label: str

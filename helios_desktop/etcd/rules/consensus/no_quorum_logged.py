@@ -9,7 +9,6 @@ RULE = replace(
     name="no_quorum_logged",
     condition=lambda _facts: (),
     reads="the logs of fewer members than a quorum",
-    mixin_alerts=(),
     active="the members with a log have no leader ({detail})",
     resolved="the members with a log had no leader ({detail})",
 )

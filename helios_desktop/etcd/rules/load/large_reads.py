@@ -9,13 +9,13 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import per_second, start_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import MB, age_text, count_text, size_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Measurement, MemberReport
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules.metrics import per_second, start_ns
 
 _LARGE_BYTES: Final = 64_000
 """The minimum size of the average response. Our choice: low, since the average includes all small responses."""

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step, is_measured
 from helios_desktop.core.model.formatting import count_text, rough_age_text, size_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules.metrics import measured_members
 from helios_desktop.etcd.rules.trend import steady_rise
 
 _MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory

@@ -6,10 +6,11 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.signs import is_behind
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members, unchanged
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
+from helios_desktop.etcd.rules.metrics import measured_members
 
 _FAST_SYNC_MS: Final = 50  # our choice, fitted to runs with faults: with slower syncs, the disk may be the cause
 

@@ -9,7 +9,6 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members, streak
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.health import Finding, Writes
@@ -17,6 +16,7 @@ from helios_desktop.core.model.incident import CALM_NS
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules.metrics import measured_members, streak
 
 _FIRST_LINK_NS: Final = 6 * NS
 """After a member has started, its links can take this long."""

@@ -6,12 +6,12 @@ Up to 500 ms that all members share do not count, and neither does a delay while
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.health.signs import is_starved
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
+from helios_desktop.etcd.rules import procedures
+from helios_desktop.etcd.rules.metrics import measured_members, start_ns
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

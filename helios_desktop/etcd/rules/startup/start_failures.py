@@ -3,8 +3,8 @@
 from itertools import takewhile
 from typing import Final
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
+from helios_desktop.etcd.rules import procedures
 
 READ_LOG: Final = ON_HOST + "{log}"
 BACK_UP: Final = Step(

@@ -3,7 +3,12 @@
 from collections.abc import Iterator, Sequence
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import (
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.statuses import unchanged
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import Measurement, MemberReport, Role
+from helios_desktop.etcd.rules.metrics import (
     STANDS_NS,
     blocked_sending,
     covers,
@@ -11,12 +16,7 @@ from helios_desktop.core.cluster.rules.metrics import (
     per_second,
     standstill,
     start_ns,
-    unchanged,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
-from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import Measurement, MemberReport, Role
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

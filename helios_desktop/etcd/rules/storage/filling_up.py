@@ -22,7 +22,6 @@ RULE = Rule(
     topic="space",
     rank=63,
     reads="the size, the size in use and the quota of the database",
-    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
     label="Filling up",
     active="the database is filling up",
     resolved="the database was filling up{duration} ({detail})",

@@ -15,7 +15,6 @@ RULE = Rule(
     topic="space",
     rank=61,
     reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
-    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
     label="Flood of keys",
     active="a flood of keys is {probably}filling the database",
     resolved="a flood of keys was {probably}filling the database{duration} ({detail})",

@@ -2,9 +2,9 @@
 
 from functools import partial
 
-from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, quota_share
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, Step, is_measured
 from helios_desktop.core.model.report import MemberReport
+from helios_desktop.etcd.rules.metrics import NEARLY_FULL, quota_share
 from helios_desktop.etcd.rules.storage.space import FREE_SPACE, find_lack_of_space, remedies
 
 
@@ -17,7 +17,6 @@ RULE = Rule(
     name="low_space",
     condition=partial(find_lack_of_space, rule="low_space"),
     reads="the size of each database, its growth, and its quota",
-    mixin_alerts=("etcdDatabaseQuotaLowSpace",),
     scope=Scope.CONDITION,
     topic="space",
     rank=62,

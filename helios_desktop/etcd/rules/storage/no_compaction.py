@@ -29,7 +29,6 @@ RULE = Rule(
     topic="space",
     rank=61,
     reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
-    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
     label="Not compacted",
     active="history that is not compacted is {probably}filling the database",
     resolved="history that was not compacted was {probably}filling the database{duration} ({detail})",

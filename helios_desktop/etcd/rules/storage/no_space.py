@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
+from helios_desktop.etcd.rules import procedures
+from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.etcd.rules.storage.space import (
     FREE_SPACE,
     HISTORY,
@@ -62,7 +62,6 @@ RULE = Rule(
     name="no_space",
     condition=_find,
     reads="the alarms, the size of each database, and its quota",
-    mixin_alerts=("etcdDatabaseQuotaLowSpace",),
     rank=5,
     label="No space",
     active="writes are refused ({detail})",

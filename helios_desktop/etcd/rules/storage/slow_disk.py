@@ -11,9 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.signs import HICCUP_MS, STARVED_MS, is_starved
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
 from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
@@ -21,6 +19,8 @@ from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import DiskWrites, Measurement, MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules import procedures
+from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 
 _WAL: Final = "WAL fsync"
 _SLOW_MEAN_MS: Final = 50
@@ -139,7 +139,6 @@ RULE = Rule(
     name="slow_disk",
     condition=_find,
     reads="the histograms of each member's WAL fsyncs and backend commits",
-    mixin_alerts=("etcdHighFsyncDurations", "etcdHighCommitDurations"),
     rank=28,
     label="Slow disk",
     active="{nodes} {probably}{has} a slow disk",

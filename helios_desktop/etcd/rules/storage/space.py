@@ -7,9 +7,7 @@ One lack of space is one incident, whose cause is `key_flood` or `no_compaction`
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Step, Variant
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
@@ -17,6 +15,8 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import CALM_NS, Clue
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.etcd.rules import procedures
+from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.etcd.rules.trend import SteadyRise, steady_rise
 
 KEYS: Final = "keys"

@@ -8,9 +8,9 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.series_limits import EXPIRES_DAYS
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 
-EXPIRES_DAYS: Final = 30  # our choice: time to plan a renewal
 URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
 _DAY_NS: Final = 86_400 * NS
 

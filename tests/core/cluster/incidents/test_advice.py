@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps, steps
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.distributions import DISTRIBUTIONS
+from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.storage import space
 from tests.core.cluster.incidents.builders import incident_of
 from tests.core.cluster.polled import PolledCluster

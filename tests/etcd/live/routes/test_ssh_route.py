@@ -16,7 +16,6 @@ from pathlib import Path
 import pytest
 import trustme
 
-from helios_desktop.core.cluster.headline import metrics_advice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Phase, connection_change
 from helios_desktop.core.monitor.clock import make_clock
@@ -30,6 +29,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, explain
 from helios_desktop.core.sources.net.streams import Receiver
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.live.responses import CERTIFICATE, SESSION_LIMIT, Member
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
 from tests.etcd.live.fake_member import FakeMember, Watched, session_with
@@ -365,4 +365,4 @@ async def test_max_sessions_is_named_if_it_prevents_the_status_or_the_metrics(la
         async with session_with(endpoint_of(member)) as watched:
             await watched.until(lambda: any(seen.source == SESSION_LIMIT for seen in watched.observations))
     [observer] = watched.state.observers.values()
-    assert "Raise MaxSessions" in metrics_advice(observer)
+    assert "Raise MaxSessions" in EtcdAdviser().missing_metrics(observer)

@@ -67,7 +67,6 @@ RULE = Rule(
     name="flapping",
     condition=_find,
     reads="the elections, and the restarts of the members",
-    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
     scope=Scope.CONDITION,
     rank=50,
     label="Unstable leadership",

@@ -48,7 +48,6 @@ RULE = Rule(
     name="leader_change",
     condition=_find,
     reads="the role, the leader and the term that each member reports",
-    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
     scope=Scope.EFFECT,
     rank=99,
     label="New leader",

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Query, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health, Writes
 
 
@@ -21,7 +21,6 @@ RULE = Rule(
     name="no_leader",
     condition=_find,
     reads="the role and the leader that each member reports",
-    mixin_alerts=("etcdNoLeader", "etcdInsufficientMembers"),
     scope=Scope.EFFECT,
     rank=90,
     label="No leader",
@@ -32,7 +31,7 @@ RULE = Rule(
     ends="",
     advice=(
         Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
-        Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+        Step("Compare the status of all members.", "", Query.STATUS),
         Step("Look for election timeouts in the log of each member from {at} on."),
     ),
     review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),

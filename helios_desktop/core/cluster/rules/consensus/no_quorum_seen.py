@@ -30,7 +30,6 @@ RULE = Rule(
     name="no_quorum_seen",
     condition=_find,
     reads="the indices and revisions of the members, and the writes that wait or fail",
-    mixin_alerts=("etcdInsufficientMembers",),
     scope=Scope.EFFECT,
     rank=92,
     label="No leader",

@@ -3,9 +3,8 @@
 from collections.abc import Iterator
 from itertools import combinations
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Query, Rule, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import MemberReport, Role
 
@@ -75,18 +74,18 @@ RULE = Rule(
     ends="Only one was left",
     advice=(
         Step("Stop all client writes.", "They may be lost."),
-        Step("Back up each member into a new file", "before you restart anything.", link=procedures.BACK_UP),
+        Step("Back up each member into a new file", "before you restart anything.", link=Procedure.BACK_UP),
         Step(
             "Compare the member lists of both leaders.",
             "A new cluster may have been forced, or two clusters share the names of their members.",
-            "{etcdctl} member list -w table",
+            Query.MEMBER_LIST,
         ),
     ),
     review=(
         Step(
             "Back up each member into a new file,",
             "including those that were stopped. Writes may exist only there.",
-            link=procedures.BACK_UP,
+            link=Procedure.BACK_UP,
         ),
         Step(
             "Find out which writes each side accepted from {at} on,",

@@ -2,9 +2,8 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health
 
@@ -44,7 +43,7 @@ RULE = Rule(
     begins="The commit index fell",
     ends="It was back at its previous value",
     advice=(
-        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
+        Step("Keep all earlier backups, and back up each member into a new file.", link=Procedure.BACK_UP),
         Step("Find out which process is responding as {node},", "and save its log from {at} on."),
     ),
     review=None,

@@ -2,9 +2,8 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.health import Finding, Health
 
 
@@ -35,9 +34,9 @@ RULE = Rule(
     begins="Older data was reported",
     ends="",
     advice=(
-        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
+        Step("Keep all earlier backups, and back up each member into a new file.", link=Procedure.BACK_UP),
         Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),
-        Step("If it is one member, replace it.", "It may have forgotten a vote.", link=procedures.REPLACE_MEMBER),
+        Step("If it is one member, replace it.", "It may have forgotten a vote.", link=Procedure.REPLACE_MEMBER),
     ),
     review=None,
     is_permanent=True,

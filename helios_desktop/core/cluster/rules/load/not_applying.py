@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import covers, standstill, unchanged
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.timestamps import NS
@@ -17,19 +17,8 @@ _STUCK_NS: Final = 9 * NS // 2
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
         report, status = observer.report, facts.evidence.status(node)
-        if status is None or not status.unapplied or not report.statuses or covers(facts, standstill(facts, report)):
+        if status is None or not status.unapplied or not report.statuses:
             continue
-        if any(
-            measurement.is_defragmenting or measurement.is_receiving_snapshot
-            for measurement in facts.evidence.measurements(node)[-2:]
-        ):
-            continue
-        behind = unchanged(report, lambda status: status.unapplied > 0)
-        if (
-            facts.recent(node, "overload", facts.now_ns - behind[0].at_ns)
-            and behind[0].applied_index != status.applied_index
-        ):
-            continue  # it still advances, in long steps
         stuck = unchanged(report, lambda status: (status.applied_index, status.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):
             yield Finding(
@@ -73,7 +62,7 @@ RULE = Rule(
             ON_HOST + "{log}",
         ),
     ),
-    graphs=("pending", "lag"),
+    graphs=("lag",),
     can_see=_reports_status,
     disturbs=True,
 )

@@ -23,7 +23,6 @@ RULE = Rule(
     name="slow_writes",
     condition=_find,
     reads="the indices and revisions of the members, and the writes that wait or fail",
-    mixin_alerts=("etcdHighNumberOfFailedProposals", "etcdGRPCRequestsSlow"),
     scope=Scope.EFFECT,
     rank=93,
     label="Writes wait",

@@ -4,9 +4,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Scope, Step, takes_part
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -45,7 +44,7 @@ RULE = Rule(
         Step(
             "Promote {node}.",
             "Until then it has no vote, and does not add to the failure tolerance.",
-            link=procedures.CHANGE_MEMBERS,
+            link=Procedure.CHANGE_MEMBERS,
         ),
     ),
     review=(),

@@ -2,9 +2,8 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
@@ -34,9 +33,9 @@ RULE = Rule(
     ends="",
     advice=(
         Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
-        Step("Back up each member into a new file, including the dropped ones.", link=procedures.BACK_UP),
+        Step("Back up each member into a new file, including the dropped ones.", link=Procedure.BACK_UP),
         Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
-        Step("Then add the other members again, one at a time.", link=procedures.CHANGE_MEMBERS),
+        Step("Then add the other members again, one at a time.", link=Procedure.CHANGE_MEMBERS),
     ),
     review=None,
 )

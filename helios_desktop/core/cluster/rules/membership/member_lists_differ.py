@@ -5,7 +5,7 @@ from itertools import combinations
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import Query, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
@@ -47,8 +47,8 @@ RULE = Rule(
     begins="The lists began to differ",
     ends="They were the same again",
     advice=(
-        Step("Compare the member lists.", command="{etcdctl} member list -w table"),
+        Step("Compare the member lists.", command=Query.MEMBER_LIST),
         Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),
     ),
-    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
 )

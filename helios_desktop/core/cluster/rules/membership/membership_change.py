@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
-from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.cluster.rules.rule import Query, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
@@ -81,9 +81,9 @@ RULE = Rule(
         Step(
             "Start each new member before the next change.",
             "Unless it is a learner, it already counts towards the quorum.",
-            "{etcdctl} member list -w table",
+            Query.MEMBER_LIST,
         ),
     ),
-    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
     is_planned=True,
 )

@@ -2,10 +2,9 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
-from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.cluster.rules.rule import Procedure, Query, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.series_limits import PLANNED_NS
 
@@ -32,7 +31,7 @@ RULE = Rule(
     ends="The member joined",
     advice=(
         Step("Start the new member.", "Unless it is a learner, it already counts towards the quorum."),
-        Step("If it was added by mistake, remove it again.", link=procedures.CHANGE_MEMBERS),
+        Step("If it was added by mistake, remove it again.", link=Procedure.CHANGE_MEMBERS),
     ),
-    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
 )

@@ -1,33 +1,23 @@
 """Some messages of a member arrive, but others do not.
 
-Some of the leader's requests keep failing. Or, for 4 s, a follower gets heartbeats but no entries, or a member can send
-nothing: then mostly large packets are dropped (MTU). Or one follower loses its leader for a moment, twice in 20 s.
+Some of the leader's requests keep failing. Or one follower loses its leader for a moment, twice in 20 s.
 """
 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.health.round_trips import LASTS_NS, failed_share, find_intervals, lossy_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, takes_part
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.timestamps import NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if (leader := facts.leadership.leader) is not None:
         yield from _failing_requests(facts, leader)
-        yield from _missing_entries(facts, leader)
         yield from _repeated_dropouts(facts, leader)
-    for node, report in measured_members(facts):
-        if covers(facts, blocked := blocked_sending(facts, node, report)):
-            text = f"{node} gets the messages of its peers, but its own do not arrive."
-            yield Finding(
-                nodes=(node,), text=text, evidence=report.measured, since_ns=start_ns(blocked), is_probable=True
-            )
 
 
 def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
@@ -47,26 +37,6 @@ def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
     return blame(facts, "packet_loss", bad, is_good)
 
 
-def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
-    led, reports = facts.evidence.status(leader), dict(measured_members(facts))
-    do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
-    bad, is_good = {}, {}
-    for node, report in reports.items():
-        status = facts.evidence.status(node)
-        if node == leader or led is None or status is None or (status.leader, status.term) != (leader, led.term):
-            continue
-        empty = streak(report, lambda last: last.sent_bytes and not last.syncs and not last.is_receiving_snapshot)
-        is_good[node] = bool(report.measurements[-1].syncs)
-        if not covers(facts, empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
-            continue
-        # The entry must have had time to arrive.
-        due = (sent for sent in facts.evidence.measurements(leader) if sent.at_ns <= empty[-1].at_ns - NS)
-        if synced := [sent for sent in due if sent.syncs and (sent.since_ns or 0) >= start_ns(empty) - NS // 2]:
-            text = f"{node} responds to {leader}, but gets none of its entries."
-            bad[node] = Finding(text=text, evidence=report.measured, since_ns=start_ns(synced), is_probable=True)
-    return blame(facts, "packet_loss", bad, is_good)
-
-
 def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
     found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid if node != leader}
     if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
@@ -83,15 +53,10 @@ def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
             )
 
 
-def _has_traffic(facts: Facts, node: str) -> bool:
-    has_synced = any(measurement.syncs for measurement in facts.evidence.measurements(node)[-2:])
-    return (has_synced and takes_part(facts, node)) or has_round_trips(facts, node)
-
-
 RULE = Rule(
     name="packet_loss",
     condition=_find,
-    reads="the leader's counts of failed requests; each member's log syncs, commit index, sent bytes and links",
+    reads="the leader's counts of failed requests, and the role of each member",
     rank=31,
     label="Losing packets",
     active="packets are {probably}being lost {where}",
@@ -120,8 +85,7 @@ RULE = Rule(
             "ping -c 3 -M do -s 1472 {host}",
         ),
     ),
-    graphs=("syncs",),
-    can_see=_has_traffic,
+    can_see=has_round_trips,
     is_slowness=True,
     disturbs=True,
     is_about_network=True,

@@ -22,7 +22,6 @@ RULE = Rule(
     name="partitioned",
     condition=_find,
     reads="the contact between the leader and each member, and the member's own role",
-    mixin_alerts=("etcdNoLeader",),
     rank=30,
     label="Partitioned",
     active="{nodes} {is} {probably}partitioned",

@@ -123,7 +123,6 @@ RULE = Rule(
     name="stopped",
     condition=_find,
     reads="the contact between the leader and each member, its uptime, and the monitor's own connections",
-    mixin_alerts=("etcdMembersDown",),
     rank=20,
     label="Stopped",
     active="{nodes} {is} {probably}stopped",

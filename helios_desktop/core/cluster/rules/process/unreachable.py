@@ -18,7 +18,6 @@ RULE = Rule(
     name="unreachable",
     condition=_find,
     reads="the contact between the leader and each member",
-    mixin_alerts=("etcdMembersDown",),
     rank=45,
     label="Unreachable",
     active="{nodes} {is} unreachable",

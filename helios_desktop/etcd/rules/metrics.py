@@ -5,7 +5,7 @@ from itertools import takewhile
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, MemberStatus, Sourced
+from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, Sourced
 from helios_desktop.core.model.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
@@ -66,11 +66,6 @@ def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measu
     if report.measurements[-1].links is None or min(missing, default=0) <= facts.evidence.missing_links(node):
         return []
     return streak(report, lambda measurement: not measurement.sent_bytes and measurement.delay_ms < PROMPT_MS)
-
-
-def unchanged(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:
-    """Return the last statuses that have the same value as the very last one, oldest first."""
-    return list(takewhile(lambda status: value(status) == value(report.statuses[-1]), reversed(report.statuses)))[::-1]
 
 
 def find_alarm(facts: Facts, kind: str) -> Sourced[Alarm] | None:

@@ -1,0 +1,56 @@
+"""The part of advice that depends on the kind of cluster."""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.rules.commands import address_arguments, fill, host_login, over_ssh
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Step
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.report import MemberReport
+
+
+class Adviser:
+    """Advises on a cluster that has no tool, instructions or measurements, like Helios. A plugin has a subclass."""
+
+    def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
+        """Return the steps with commands for the first of these members, and with URLs; "" where that is unknown.
+
+        period: the options of journalctl for the incident
+        """
+        node = nodes[0] if nodes else ""
+        arguments = address_arguments(state, node) | {"period": period}
+
+        def command(template: str) -> str:
+            return over_ssh(host_login(state, node) if template.startswith(ON_HOST) else (), fill(template, arguments))
+
+        return [step._replace(command=command(step.command), link=self.url(step.link)) for step in steps]
+
+    def url(self, _link: str, /) -> str:
+        """Return the URL for a `Step.link`; "" if there are no instructions."""
+        return ""
+
+    def blind_spot(self, _evidence: Evidence, /) -> str:
+        """Return `ClusterHealth.blind_spot`."""
+        return ""
+
+    def missing_metrics(self, _observer: ObserverState, /) -> str:
+        """Return what helps if a server sends a status, but no measurements."""
+        return ""
+
+    def missing_status(self, _report: MemberReport, /) -> str:
+        """Return why a server sends measurements, but no status, and what helps; "" if they do not show that."""
+        return ""
+
+    def forecast(self, _report: MemberReport, /) -> str:
+        """Return when the database is full, as a phrase such as `full in 3 h`; "" if it does not keep growing."""
+        return ""
+
+
+ADVISERS: Final[dict[str, Adviser]] = {}
+"""Those of the plugins, by the name of a source."""
+
+
+def adviser_of(observers: Iterable[ObserverState]) -> Adviser:
+    """Return the adviser for the cluster of these servers."""
+    return next((ADVISERS[observer.source] for observer in observers if observer.source in ADVISERS), Adviser())

@@ -1,0 +1,58 @@
+"""Builds the commands of advice, for a POSIX shell.
+
+Each value in them is checked when it is shown: the state can come from the checkpoint of a stranger's recording.
+"""
+
+import re
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.rules.rule import ON_HOST
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.sources.net.address import WILDCARD_HOSTS
+
+_PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
+PLAIN_HOST: Final = re.compile(r"[\w:][\w.:-]*", re.ASCII)
+
+
+def host_of(state: ClusterState, node: str) -> str:
+    """Return the host in the address of a member; "" if that is unknown."""
+    address = state.members[node].address if node in state.members else ""
+    host = address.rpartition("://")[2].rpartition(":")[0].strip("[]")
+    return "" if host in WILDCARD_HOSTS else host
+
+
+def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
+    """Return the member's own address for a command. That of our connection can be a tunnel or an SSH server."""
+    host = host_of(state, node)
+    if not PLAIN_HOST.fullmatch(host):
+        return {}
+    port = state.members[node].address.rpartition(":")[2]
+    endpoint = f"'[{host}]:{port}'" if ":" in host else f"{host}:{port}"
+    return {"host": host} | ({"port": port, "endpoint": endpoint} if port.isdecimal() else {})
+
+
+def host_login(state: ClusterState, node: str) -> tuple[str, ...]:
+    """Return the arguments of ssh for the host of a member; none if that is unknown, or this machine."""
+    host = host_of(state, node)
+    is_loopback = host in ("localhost", "::1") or host.startswith("127.")
+    return (host,) if PLAIN_HOST.fullmatch(host) and not is_loopback else ()
+
+
+def fill(template: str, arguments: Mapping[str, str]) -> str:
+    """Return a `Step.command` with its values, and without `ON_HOST`; "" if one of them is unknown."""
+    try:
+        return template.removeprefix(ON_HOST).format_map(arguments)
+    except KeyError:
+        return ""
+
+
+def over_ssh(login: Sequence[str], command: str) -> str:
+    """Return what runs a command with these arguments of ssh; without any, the command itself."""
+    if not (login and command):
+        return command
+    if not _PLAIN_WORDS.fullmatch(command):
+        # Double quotes are easier to read, but the shell expands these characters within them.
+        command = f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command)
+    return f"ssh {shlex.join(login)} {command}"

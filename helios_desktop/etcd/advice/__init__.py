@@ -1,0 +1,1 @@
+"""What etcd adds to the advice of all rules: etcdctl, its instructions, and the logins that SSH has proved."""

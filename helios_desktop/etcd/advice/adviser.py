@@ -1,0 +1,91 @@
+"""The `Adviser` for etcd."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.rules.adviser import Adviser
+from helios_desktop.core.cluster.rules.rule import Procedure, Step
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.net.failures import MORE_SESSIONS
+from helios_desktop.etcd.advice.commands import build_command
+from helios_desktop.etcd.rules import procedures
+from helios_desktop.etcd.rules.process.open_files import limit_text
+from helios_desktop.etcd.rules.storage.space import forecast_text
+
+_URLS: Final[dict[str, str]] = {
+    Procedure.BACK_UP: procedures.BACK_UP,
+    Procedure.CHANGE_MEMBERS: procedures.CHANGE_MEMBERS,
+    Procedure.REPAIR_DATA: procedures.REPAIR_DATA,
+    Procedure.REPLACE_MEMBER: procedures.REPLACE_MEMBER,
+}
+_METRICS_DUE_NS: Final = 8 * NS
+"""A session has tried the usual ports by then."""
+
+
+class EtcdAdviser(Adviser):
+    """Advises on etcd, live or from its logs."""
+
+    def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
+        """Add etcdctl, the log of the distribution, and the logins that have worked."""
+        return [
+            step._replace(command=build_command(step.command, state, nodes, period), link=self.url(step.link))
+            for step in steps
+        ]
+
+    def url(self, link: str) -> str:
+        """Return the page of etcd's guide. The links in etcd's own rules are URLs already."""
+        return _URLS.get(link, link)
+
+    def blind_spot(self, evidence: Evidence) -> str:
+        """Name the members without metrics, and those without any connection."""
+        text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
+        due_ns = evidence.paced(_METRICS_DUE_NS)
+        settled = {
+            node: observer.report.measured
+            for node, observer in evidence.valid.items()
+            if now_ns - max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0) >= due_ns
+        }
+        if not (text and settled):
+            return ""
+        unmeasured = [
+            node
+            for node, observation in settled.items()
+            if observation is None or now_ns - observation.received_ns >= due_ns
+        ]
+        unobserved = [
+            node
+            for node, member in evidence.state.members.items()
+            if member.is_started and node not in evidence.observers and not evidence.has_joined(node, due_ns)
+        ]
+        advice = dict.fromkeys(self.missing_metrics(evidence.valid[node]) for node in unmeasured)
+        sentences = [f"No metrics from {members_text(unmeasured)}. {text}", *advice] if unmeasured else []
+        if unobserved:
+            names = members_text(unobserved)
+            step = "Add" if any(map(_uses_ssh, evidence.valid.values())) else "Connect with ssh://, or add"
+            sentences.append(f"This machine has no connection to {names}. {step} an address for each.")
+        return " ".join(sentences)
+
+    def missing_metrics(self, observer: ObserverState) -> str:
+        """Name the limit of sshd, or else the option for a metrics port."""
+        if observer.report.lacks_ssh_session:
+            return f"The node's sshd refused another session. {MORE_SESSIONS}"
+        step = "Start" if _uses_ssh(observer) else "Connect with ssh://, or start"
+        return f"{step} etcd with --listen-metrics-urls and specify that port with --metrics-port."
+
+    def missing_status(self, report: MemberReport) -> str:
+        """Name the limit of open files: a member that accepts no client still serves metrics on another port."""
+        if report.measurements and (limit := limit_text("It", report.measurements[-1])):
+            return f"The member is not accepting new clients. {limit} Find the client that has the most connections."
+        return ""
+
+    def forecast(self, report: MemberReport) -> str:
+        """Extrapolate the growth of the database to its quota."""
+        return forecast_text(report)
+
+
+def _uses_ssh(observer: ObserverState) -> bool:
+    return observer.capabilities.tool is not None and bool(observer.capabilities.tool.host)

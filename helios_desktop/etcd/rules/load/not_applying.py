@@ -1,0 +1,29 @@
+"""A member has committed entries, but has applied none of them for 5 s."""
+
+import dataclasses
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.load import not_applying
+from helios_desktop.core.cluster.rules.statuses import unchanged
+from helios_desktop.core.model.health import Finding
+from helios_desktop.etcd.rules.metrics import covers, standstill
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    return (found for found in not_applying.RULE.condition(facts) if not _has_other_cause(facts, found.nodes[0]))
+
+
+def _has_other_cause(facts: Facts, node: str) -> bool:
+    report, latest = facts.evidence.valid[node].report, facts.evidence.measurements(node)[-2:]
+    if covers(facts, standstill(facts, report)):
+        return True
+    if any(measurement.is_defragmenting or measurement.is_receiving_snapshot for measurement in latest):
+        return True
+    # An overloaded member still advances, in long steps.
+    behind = unchanged(report, lambda status: status.unapplied > 0)
+    is_overloaded = facts.recent(node, "overload", facts.now_ns - behind[0].at_ns) is not None
+    return is_overloaded and behind[0].applied_index != behind[-1].applied_index
+
+
+RULE = dataclasses.replace(not_applying.RULE, condition=_find, graphs=("pending", "lag"))

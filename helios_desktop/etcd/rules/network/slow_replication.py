@@ -1,0 +1,88 @@
+"""Round trips between members take far longer than before, or writes wait for 0.5 s although no member is slow.
+
+Helios: half of the last `append_entries` took 350 ms, or 250 ms and four times their best; requests that hung during a
+loss do not count. etcd: both ends have twice measured 500 ms, or 150 ms and three times their best, which takes up to a
+minute. A link between two followers is only a note.
+"""
+
+import dataclasses
+from collections.abc import Iterator
+from itertools import combinations
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.signs import BEYOND_DISTANCE_MS, is_behind, is_starved, slow_wait_s, waiting_s
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.network import slow_replication
+from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
+from helios_desktop.core.model.formatting import latency_text, two_digits
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import PeerRoundTrip, Sourced
+from helios_desktop.core.model.sentences import sorted_names
+from helios_desktop.core.model.timestamps import NS
+
+_LONG_MS: Final = 150  # as in etcd's own alert rules
+_TIMES_USUAL: Final = 3  # our choice, so that distance alone is not slow
+_PROBE_NS: Final = 30 * NS
+"""etcd publishes a moving average this often. When a delay is over, each value is a third of the previous value."""
+_FADING: Final = 0.6  # our choice: between that third and a steady value
+_OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
+"""These delay the probes as well, and the next four averages show that."""
+_FAST_SYNC_MS: Final = 50.0  # our choice: a tenth of a slow write
+
+
+def _find(facts: Facts) -> list[Finding]:
+    return [*slow_replication.RULE.condition(facts), *_slow_probes(facts), *_waiting_writes(facts)]
+
+
+def _slow_probes(facts: Facts) -> Iterator[Finding]:
+    """Both ends must agree: the peers of a paused process measure long round trips, while it measures none."""
+    bad = {}
+    for ends in combinations(sorted(facts.members), 2):
+        if not ((there := _long_probe(facts, *ends)) and (back := _long_probe(facts, *reversed(ends)))):
+            continue
+        ms, usual_ms = min(there.value.ms, back.value.ms), min(there.value.usual_ms, back.value.usual_ms)
+        if ms >= min(BEYOND_DISTANCE_MS, _TIMES_USUAL * usual_ms):
+            bad[ends] = slow_replication.slow_link(*ends, ms, there.observation)
+    common = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in bad))
+    # Followers send each other nothing until there is an election.
+    level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in bad) else Health.HEALTHY
+    return (replace(finding, nodes=common, level=level, lingers_ns=_PROBE_NS // 2) for finding in bad.values())
+
+
+def _probes(facts: Facts, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
+    """Return the current round trips of a member that takes part, by the id of the peer."""
+    observer = facts.evidence.observers.get(node)
+    known = observer.report.round_trips if observer is not None and takes_part(facts, node) else {}
+    return {peer: probe for peer, probe in known.items() if facts.now_ns - probe.at_ns <= 1.5 * _PROBE_NS}
+
+
+def _long_probe(facts: Facts, node: str, peer: str) -> Sourced[PeerRoundTrip] | None:
+    probe = _probes(facts, node).get(facts.state.members[peer].member_id)
+    if probe is None or min(probe.value.ms, probe.value.before_ms) < _LONG_MS:
+        return None
+    is_explained = any(facts.recent(node, cause, 4 * _PROBE_NS) for cause in _OTHER_CAUSES)
+    return None if is_explained or probe.value.ms < _FADING * probe.value.before_ms else probe
+
+
+def _waiting_writes(facts: Facts) -> Iterator[Finding]:
+    """A write waits for the disks, for its turn to be applied, and for a round trip. This singles out no member."""
+    evidence, nodes = facts.evidence, facts.writes.troubled
+    if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < slow_wait_s(evidence):
+        return
+    syncs_ms = [measurement.sync_ms or 0 for node in nodes for measurement in evidence.measurements(node)[-3:]]
+    if max(syncs_ms) < _FAST_SYNC_MS and not any(
+        facts.recent(node) or is_behind(evidence, node) or is_starved(evidence, node) for node in facts.members
+    ):
+        wait = latency_text(two_digits(1000 * wait_s))
+        text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."
+        yield Finding(text=text, evidence=evidence.observers[nodes[0]].report.measured, is_probable=True)
+
+
+RULE = dataclasses.replace(
+    slow_replication.RULE,
+    condition=_find,
+    reads="the round trips that members measure to their peers, the writes that wait, and the log syncs",
+    can_see=lambda facts, node: has_round_trips(facts, node) or bool(_probes(facts, node)),
+)
