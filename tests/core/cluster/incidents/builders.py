@@ -3,9 +3,13 @@
 from collections.abc import Sequence
 from typing import Any
 
+from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.incidents.title import title_of
 from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Step
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Fault, Incident, Title
+from helios_desktop.core.model.timestamps import NS
 
 
 def incident_of(
@@ -22,3 +26,8 @@ def incident_of(
         "title": title_of(faults) if cause in RULES else Title(),
     }
     return Incident(opened_ns=since_ns, faults=faults, **defaults | fields)
+
+
+def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:
+    incident = incident_of(cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS)
+    return steps(incident, state, str, over_ns)

@@ -1,244 +1,16 @@
-"""The advice of rules is filled in, and its commands are safe to paste."""
-
-import re
-import shlex
-from collections.abc import Iterator, Sequence
+"""The advice for Helios is filled in, and its commands are safe to paste."""
 
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps, steps
-from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.etcd.distributions import DISTRIBUTIONS
-from helios_desktop.etcd.rules import procedures
-from helios_desktop.etcd.rules.storage import space
-from tests.core.cluster.incidents.builders import incident_of
-from tests.core.cluster.polled import PolledCluster
+from tests.core.cluster.incidents.builders import steps_for
 from tests.core.cluster.scene import three_live
-
-
-def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:
-    incident = incident_of(cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS)
-    return steps(incident, state, str, over_ns)
-
-
-@pytest.mark.parametrize("cause", RULES)
-@pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
-def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:
-    found = steps_for(cause, nodes, PolledCluster(calm_s=1).state)
-    assert found
-    assert not any("{" in step.what + step.why for step in found)
 
 
 def test_both_ends_of_the_network_can_be_told_apart() -> None:
     found = [step.what for step in steps_for("packet_loss", ["node1"], three_live().state)]
     assert "Measure the packet loss between node1 and its peers node2 and node3." in found
-
-
-_READS = re.compile(
-    r"\{etcdctl} (member list|endpoint (status|hashkv)|--command-timeout=5m get)\b"
-    r"|\{(whole_)?log}$|systemctl show |nft list |ip (-s link|route)$|openssl (s_client|verify|x509 -noout) |dmesg -T$"
-    r"|journalctl( -t kernel| -k -p warning)?( \{period})?( -g '')?$|sed -E ''$|sort( -r?n)?$|ss -Htn "
-    r"|(ping|tracepath|iostat|vmstat|pidstat|ps|df|findmnt|free|uptime|cat|grep|head|tail|cut|tr|uniq)\b"
-)
-
-
-def steps_in(value: object) -> Iterator[Step]:
-    if isinstance(value, Step):
-        yield value
-    elif isinstance(value, Rule):
-        yield from steps_in(vars(value))
-    elif isinstance(value, dict | tuple):
-        for item in value.values() if isinstance(value, dict) else value:
-            yield from steps_in(item)
-
-
-def test_commands_only_read() -> None:
-    modules = [space, *MODULES.values()]
-    templates = {step.command for module in modules for step in steps_in(vars(module)) if step.command}
-    unquoted = [re.sub("'[^']*'", "''", template.removeprefix(ON_HOST)) for template in templates]
-    assert len(unquoted) > 20
-    assert [command for command in unquoted if re.search(r"[>&$`]", command)] == []
-    assert [part for command in unquoted for part in re.split(r" \| |; ", command) if not _READS.match(part)] == []
-
-
-def test_step_that_changes_etcd_links_to_its_instructions() -> None:
-    (step,) = steps_for("caught_up", ["b"], PolledCluster(calm_s=1).state)
-    assert (step.what, step.command, step.link) == ("Promote b.", "", procedures.CHANGE_MEMBERS)
-
-
-def test_helios_gets_neither_the_tools_nor_the_instructions_of_etcd() -> None:
-    state = three_live().state
-    found = [step for cause in RULES for step in steps_for(cause, ["node2"], state)]
-    assert [step for step in found if step.link or "etcd" in step.command] == []
-
-
-def test_after_data_loss_the_earlier_backups_are_kept() -> None:
-    first = steps_for("data_lost", "abc", PolledCluster(calm_s=1).state)[0]
-    assert (first.what.startswith("Keep all earlier backups"), first.command) == (True, "")
-
-
-def test_replacing_a_member_defers_to_its_distribution() -> None:
-    last = steps_for("damaged_wal", ["c"], PolledCluster(calm_s=1).state)[-1]
-    assert ("k3s" in last.why, last.command, last.link) == (True, "", procedures.REPLACE_MEMBER)
-
-
-def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1", layout: str = "") -> list[str]:
-    """Return the commands of all rules for a checkpoint whose author has chosen these values."""
-    state = PolledCluster(calm_s=1).state
-    observers = {
-        name: replace(observer, capabilities=replace(observer.capabilities, tool=tool, layout=layout))
-        for name, observer in state.observers.items()
-    }
-    members = {**state.members, "b": replace(state.members["b"], address=address, member_id=address)}
-    state = restore(store(replace(state, observers=observers, members=members)))
-    return [step.command for cause in RULES for over_ns in (None, NS) for step in steps_for(cause, "b", state, over_ns)]
-
-
-@pytest.mark.slow(keep_every=7)
-@pytest.mark.parametrize(
-    "hostile", ["sh -c 'planted'", "$(planted)", "a;planted", "a\nplanted", "planted\\", "planted\x1b[2K", "{planted}"]
-)
-def test_checkpoint_cannot_choose_a_program_or_an_argument(hostile: str) -> None:
-    options = {"endpoints": "http://b:1"}
-    tools = [
-        *(ToolAccess(options | {name: hostile}) for name in ("endpoints", "cacert", "user", "etcdctl")),
-        *(ToolAccess(options, host, is_own_host=True) for host in (hostile, "-oProxyCommand=planted")),
-        *(ToolAccess(options, "cp1", ssh_settings={name: hostile}) for name in ("HostName", "ProxyCommand")),
-    ]
-    commands = [command for tool in tools for command in commands_after_checkpoint(tool)]
-    for address in (f"{hostile}:1", f"b:{hostile}", "-planted:1"):
-        commands += commands_after_checkpoint(ToolAccess(options), address, hostile)
-    assert any("etcdctl" in command for command in commands)
-    assert [command for command in commands if "planted" in command] == []
-
-
-@pytest.mark.parametrize(
-    "tool",
-    [
-        pytest.param(ToolAccess({"cacert": "/ca"}), id="no endpoint"),
-        pytest.param(ToolAccess({"endpoints": "http://127.0.0.1:2379"}, "-x"), id="no usable host"),
-    ],
-)
-def test_etcdctl_is_left_out_if_its_target_is_unknown(tool: ToolAccess) -> None:
-    assert [command for command in commands_after_checkpoint(tool) if "etcdctl" in command] == []
-
-
-def test_wildcard_address_is_no_machine() -> None:
-    assert [command for command in commands_after_checkpoint(ToolAccess(), "0.0.0.0:1") if "0.0.0" in command] == []
-
-
-@pytest.mark.parametrize(("host", "command"), [("x", "tracepath x"), ("x;reboot", ""), ("-f", ""), ("x\x1b[2K", "")])
-def test_address_from_a_server_cannot_change_a_command(host: str, command: str) -> None:
-    state = PolledCluster(calm_s=1).state
-    state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
-    assert steps_for("packet_loss", ["b"], state)[-1].command == command
-
-
-def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
-    state = PolledCluster(calm_s=1).state
-    state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
-    assert "-connect 10.0.0.2:2379 " in steps_for("certificate", ["b"], state)[0].command
-
-
-def test_machine_is_named_by_its_member_too() -> None:
-    state = PolledCluster(calm_s=1).state
-    state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
-    assert "Check whether b (10.0.0.2) responds," in [step.what for step in steps_for("frozen", ["b"], state)]
-
-
-def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds() -> None:
-    cluster = PolledCluster(calm_s=1)
-    for name in "abc":
-        cluster.connect(name, tool=ToolAccess({"endpoints": f"https://{name}:1", "cacert": "/my ca.crt", "eval": "x"}))
-    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
-    cluster.run(2)
-    assert steps_for("duplicate_id", ["b"], cluster.state)[0].command == (
-        "env -i PATH=\"$PATH\" etcdctl --endpoints=https://c:1 '--cacert=/my ca.crt' member list -w table"
-    )
-
-
-def test_etcdctl_runs_on_the_machine_that_has_the_key() -> None:
-    cluster = PolledCluster(1, calm_s=1)
-    options, settings = {"endpoints": "https://a:1", "key": "/k"}, {"HostName": "10.0.0.2", "ProxyCommand": "x"}
-    cluster.connect("a", tool=ToolAccess(options, "cp1", needs_sudo=True, ssh_settings=settings))
-    *ssh, remote = shlex.split(steps_for("duplicate_id", ["a"], cluster.state)[0].command, comments=True)
-    assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]
-    assert remote == "sudo etcdctl --endpoints=https://a:1 --key=/k member list -w table"
-
-
-def over_ssh(ca_file: str = "", own: str = "abc") -> ClusterState:
-    """The user has named cp1, which is a's machine. A member that is not in `own` is reached through it."""
-    cluster = PolledCluster(calm_s=1)
-    for name in "abc":
-        settings = {"ProxyJump": "gate"} | ({"HostName": f"peer-{name}"} if name in own and name != "a" else {})
-        tool = ToolAccess({"cacert": ca_file}, "cp1", needs_sudo=True, ssh_settings=settings, is_own_host=name in own)
-        cluster.connect(name, tool=tool)
-    cluster.run(2)
-    return cluster.state
-
-
-@pytest.mark.parametrize(
-    ("node", "own", "command"),
-    [
-        ("a", "abc", "ssh -oProxyJump=gate cp1 iostat -x 1 5"),
-        (
-            "b",
-            "abc",
-            "ssh -oHostName=peer-b -oProxyJump=gate cp1 iostat -x 1 5 # runs on b, with the SSH settings of cp1",
-        ),
-        ("b", "ac", "ssh b iostat -x 1 5"),
-    ],
-)
-def test_command_for_a_host_has_only_a_login_that_the_monitor_has_used(node: str, own: str, command: str) -> None:
-    assert steps_for("disk_hangs", [node], over_ssh(own=own))[0].command == command
-
-
-def test_address_from_a_server_does_not_become_a_setting_of_ssh() -> None:
-    state = over_ssh(own="a")
-    state = replace(state, members={"b": replace(state.members["b"], address="$(x):1")})
-    assert "HostName" not in steps_for("disk_hangs", ["b"], state)[0].command
-
-
-@pytest.mark.parametrize(("nodes", "peer"), [("a", "b"), ("ac", "c")])
-def test_ping_runs_at_the_other_end_of_the_link(nodes: str, peer: str) -> None:
-    command = steps_for("broken_link", nodes, over_ssh())[0].command
-    assert command.startswith(f"ssh -oHostName=peer-{peer} -oProxyJump=gate cp1 ping -c 50 -i 0.2 a # runs on {peer},")
-
-
-def test_fault_of_the_whole_network_does_not_single_out_the_member_in_its_commands() -> None:
-    assert "use a only as an example" in steps_for("packet_loss", "abc", over_ssh())[0].why
-    assert "example" not in steps_for("packet_loss", "a", over_ssh())[0].why
-
-
-_POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"
-
-
-@pytest.mark.parametrize(
-    ("name", "log"),
-    [
-        ("k3s", "sudo journalctl -u k3s -S '1970-01-01 01:00 UTC'"),
-        ("kubespray", "sudo journalctl -u etcd -S '1970-01-01 01:00 UTC'"),
-        ("kubeadm", _POD_LOG),
-        ("RKE2", _POD_LOG),
-        ("Bitnami", ""),
-    ],
-)
-def test_command_reads_the_log_of_the_distribution(name: str, log: str) -> None:
-    state = over_ssh(next(known.ca_file for known in DISTRIBUTIONS if known.name == name))
-    assert " ".join(shlex.split(steps_for("stopped", ["a"], state)[1].command)[4:]) == log
-
-
-def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
-    commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
-    (command,) = (one for one in commands if "journalctl -t kernel" in one)
-    assert command.startswith("ssh -t ")
-    assert shlex.split(command)[-1].startswith("sudo journalctl -t kernel ")
 
 
 def test_stop_with_an_unknown_end_asks_about_the_machine() -> None:
@@ -249,32 +21,17 @@ def test_cause_of_another_version_has_no_advice() -> None:
     assert steps_for("new_rule", ["b"], three_live().state) == []
 
 
-def test_steps_are_those_of_the_open_incidents() -> None:
-    cluster = PolledCluster()
-    assert cluster_steps(cluster.state, str) == []
-    cluster.change("b", cut="c")
-    cluster.run(12)
-    assert "b and c" in cluster_steps(cluster.state, str)[0].what
-    assert node_steps("c", cluster.state, str)[0].command.endswith(" c")
-    assert node_steps("a", cluster.state, str) == []
-
-
-def test_lost_quorum_says_how_many_members_must_come_back() -> None:
-    cluster = PolledCluster()
-    cluster.change("a", leader="", commits=False)
-    for name in "bc":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
-    cluster.run(10)
-    assert cluster_steps(cluster.state, str)[0][:2] == ("Bring back b or c.", "A leader needs 2 of 3 votes.")
-
-
 @pytest.mark.parametrize(
-    ("host", "before"),
-    [("b.example.com", ["ssh", "b.example.com"]), ("$(x)", []), ("127.0.0.1", []), ("-f", [])],
+    ("host", "uptime", "ping"),
+    [
+        ("b.example.com", "ssh b.example.com uptime -s", "ping -c 3 b.example.com"),
+        ("127.0.0.1", "uptime -s", "ping -c 3 127.0.0.1"),
+        ("$(x)", "uptime -s", ""),
+        ("-f", "uptime -s", ""),
+    ],
 )
-def test_command_for_a_host_has_ssh_and_the_times_of_the_incident(host: str, before: list[str]) -> None:
-    state = PolledCluster(calm_s=1).state
-    state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
-    command = "journalctl -u etcd -S '1970-01-01 01:00 UTC' -U '1970-01-01 01:04 UTC'"
-    found = steps_for("stopped", ["b"], state, 3_790 * NS)[0].command
-    assert shlex.split(found) == ([*before, command] if before else shlex.split(command))
+def test_command_has_the_host_of_the_member_only_if_that_is_plain(host: str, uptime: str, ping: str) -> None:
+    state = three_live().state
+    state = replace(state, members={"node2": replace(state.members["node2"], address=f"{host}:7000")})
+    assert [step.command for step in steps_for("stopped", ["node2"], state, NS)[:2]] == ["", uptime]
+    assert steps_for("unreachable", ["node2"], state)[0].command == ping

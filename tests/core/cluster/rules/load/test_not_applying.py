@@ -1,7 +1,5 @@
 """A member commits, but applies nothing."""
 
-import pytest
-
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -13,14 +11,3 @@ def test_member_that_applies_nothing_is_one_incident() -> None:
     cluster.change("c", applies=True)
     cluster.run(20)
     assert cluster.story == [("not_applying", "c", True)]
-
-
-@pytest.mark.parametrize(("step", "cause"), [(3, "overload"), (-3, "not_applying")])
-def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int, cause: str) -> None:
-    cluster = PolledCluster()
-    cluster.change("c", applies=False)
-    cluster.run(8)
-    for second in range(8):
-        cluster.change("c", applies=True, unapplied=38 + step * second)
-        cluster.run(1)
-    assert cluster.story == [(cause, "c", step < 0)]

@@ -1,0 +1,16 @@
+"""A member that applies entries in long steps is overloaded, and not stuck."""
+
+import pytest
+
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize(("step", "cause"), [(3, "overload"), (-3, "not_applying")])
+def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int, cause: str) -> None:
+    cluster = PolledCluster()
+    cluster.change("c", applies=False)
+    cluster.run(8)
+    for second in range(8):
+        cluster.change("c", applies=True, unapplied=38 + step * second)
+        cluster.run(1)
+    assert cluster.story == [(cause, "c", step < 0)]
