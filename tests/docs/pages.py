@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.settings import Settings
+from helios_desktop.plugins import register_plugins
 from helios_gateway.config.schema import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
@@ -23,5 +24,6 @@ PAGES: Final[dict[str, Callable[[], str]]] = {
 }
 
 if __name__ == "__main__":
+    register_plugins()
     for name, make in PAGES.items():
         (DOCS / name).write_text(make(), "utf-8")

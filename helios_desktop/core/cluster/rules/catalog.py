@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.rule import Graph, Rule
 MODULES: Final[dict[str, ModuleType]] = {}
 """The file of each rule, by the name of the rule. Its docstring says when the rule fires."""
 RULES: Final[dict[str, Rule]] = {}
-"""The rules by name, in the order of their ranks."""
+"""The rules by name, in the order of their ranks, and then of their folders and files."""
 GRAPHS: Final[dict[str, Graph]] = {}
 """The graphs that rules declare, by key, in the same order."""
 
@@ -20,7 +20,8 @@ def add_rules(package: ModuleType) -> None:
     """Add the rules in a package and its folders. One with a known name takes the place of that rule."""
     names = (found.name for found in walk_packages(package.__path__, f"{package.__name__}.") if found.name != __name__)
     MODULES.update((module.RULE.name, module) for module in map(import_module, names) if hasattr(module, "RULE"))
-    ordered: list[Rule] = sorted((module.RULE for module in MODULES.values()), key=lambda rule: rule.rank)
+    modules = sorted(MODULES.values(), key=lambda module: (module.RULE.rank, module.__name__.split(".")[-2:]))
+    ordered: list[Rule] = [module.RULE for module in modules]
     RULES.clear()
     RULES.update((rule.name, rule) for rule in ordered)
     GRAPHS.clear()
