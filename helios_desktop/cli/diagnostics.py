@@ -4,13 +4,10 @@ Users paste the results into bug reports, so they quote nothing that the user wr
 """
 
 import platform
-import re
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from enum import StrEnum
 from importlib import import_module
-from typing import Final
 
 from msgspec import Struct
 
@@ -21,21 +18,14 @@ from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok
-from helios_desktop.core.sources.net.failures import INSTEAD_OF_SSH
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
     display_problem,
     install_command,
     missing_libraries,
-    package_here,
 )
 from helios_desktop.core.system.version import program_version
-
-_SSH_TIMEOUT_S: Final = 20.0
-_OPENSSH: Final = re.compile(rb"OpenSSH_\D*(\d+)\.(\d+)")
-_MIN_OPENSSH: Final = (8, 4)
-"""The first version with SSH_ASKPASS_REQUIRE."""
 
 
 class DiagnosticStep(StrEnum):
@@ -64,10 +54,11 @@ def step_name(step: DiagnosticStep) -> str:
 
 def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known."""
+    source = member_source()
     checks: dict[DiagnosticStep, Callable[[], Verdict]] = {
         DiagnosticStep.VERSIONS: _check_versions,
         DiagnosticStep.QT: _check_qt,
-        DiagnosticStep.SSH: _check_ssh,
+        **({} if source is None else {DiagnosticStep.SSH: source.check_ssh}),
         DiagnosticStep.SETTINGS: lambda: _check_settings(settings, saved_clusters),
     }
     for step, check in checks.items():
@@ -102,24 +93,6 @@ def _check_qt() -> Verdict:
     if problem := display_problem():
         return _failed(problem, "Check that it is running, or unset DISPLAY and WAYLAND_DISPLAY to use the terminal.")
     return ok(f"Qt {qt_version}; its system libraries are installed.")
-
-
-def _check_ssh() -> Verdict:
-    if IS_WINDOWS:
-        return note("ssh:// is not available on Windows.", INSTEAD_OF_SSH)
-    try:
-        done = subprocess.run(["ssh", "-V"], capture_output=True, timeout=_SSH_TIMEOUT_S, check=False)  # noqa: S607 - the user's own
-    except (OSError, subprocess.TimeoutExpired):
-        done = None
-    found = None if done is None else _OPENSSH.match(done.stderr)
-    if found is None:
-        command = install_command([package_here(("openssh-client", "openssh-clients", "openssh"))])
-        return note("OpenSSH is not installed. Only ssh:// needs it.", f"To install it: {command}")
-    major, minor = int(found[1]), int(found[2])
-    if (major, minor) < _MIN_OPENSSH:
-        advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."
-        return note(f"OpenSSH {major}.{minor} may be unable to pass its prompts to this program.", advice)
-    return ok(f"OpenSSH {major}.{minor}.")
 
 
 def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:

@@ -21,7 +21,6 @@ from helios_desktop.core.system.log_file import log_path, logging_to
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
-from helios_desktop.plugins import register_plugins
 
 COMMANDS: Final = {
     "check": "Test the connection to a cluster.",
@@ -147,8 +146,11 @@ program: Final = _Program(
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run `helios-desktop` and return its exit code. A signal and shell completion raise SystemExit."""
-    register_plugins()
     arguments = sys.argv[1:] if arguments is None else arguments
+    if list(arguments) not in (["--help"], ["-h"]):
+        from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - their rules would delay --help
+
+        register_plugins()
     with exit_on_signals():
         try:
             code: int = run_program(program, PROGRAM, arguments, obj=take_secrets(os.environ))

@@ -19,13 +19,12 @@ from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.connection_options import connection_options
+from helios_desktop.core.config.connection_options import connection_options, endpoint_addresses
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.sources.address_parser import is_link
-from helios_desktop.core.sources.net.address import etcd_endpoints
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.sources.registry import source_of_scheme
@@ -165,7 +164,7 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
         if endpoints is not None:
             if connect is not None or list(names) not in ([], ["etcd"]):
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
-            names, connect = (), etcd_endpoints(endpoints)
+            names, connect = (), endpoint_addresses(endpoints)
         access = {
             other_field.name: values.pop(other_field.name)
             for other_field in fields(SourceOptions)

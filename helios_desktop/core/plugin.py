@@ -1,11 +1,13 @@
 """How the core learns about another kind of cluster than Helios. `helios_desktop/plugins.py` lists all of them."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import ModuleType
 
 from helios_desktop.core.cluster.rules.adviser import ADVISERS, Adviser
 from helios_desktop.core.cluster.rules.catalog import add_rules
+from helios_desktop.core.config.choices import CHOICES, ConnectChoice
+from helios_desktop.core.sources.net.failures import FailureTexts, add_failure_texts
 from helios_desktop.core.sources.registry import add_source
 from helios_desktop.core.sources.source import Source
 
@@ -14,14 +16,18 @@ from helios_desktop.core.sources.source import Source
 class Plugin:
     """All that a kind of cluster adds to the core.
 
-    sources: where its observations come from, and how they are read
-    rules:   the package with the rules that read what only these sources report
-    adviser: its tool, its instructions, and what its measurements mean
+    sources:  where its observations come from, and how they are read
+    rules:    the package with the rules that read what only these sources report
+    adviser:  its tool, its instructions, and what its measurements mean
+    failures: what the user reads if a connection fails
+    choices:  what the Connect dialog offers for its sources
     """
 
     sources: Sequence[Source]
-    rules: ModuleType
-    adviser: Adviser
+    rules: ModuleType | None = None
+    adviser: Adviser = field(default_factory=Adviser)
+    failures: FailureTexts = field(default_factory=FailureTexts)
+    choices: Sequence[ConnectChoice] = ()
 
 
 def register(plugin: Plugin) -> None:
@@ -29,4 +35,7 @@ def register(plugin: Plugin) -> None:
     for source in plugin.sources:
         add_source(source)
         ADVISERS[source.name] = plugin.adviser
-    add_rules(plugin.rules)
+    if plugin.rules is not None:
+        add_rules(plugin.rules)
+    add_failure_texts(plugin.failures)
+    CHOICES.extend(choice for choice in plugin.choices if choice not in CHOICES)

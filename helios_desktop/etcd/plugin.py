@@ -3,9 +3,16 @@
 from typing import Final
 
 from helios_desktop.core.plugin import Plugin
-from helios_desktop.etcd import rules
+from helios_desktop.etcd import choices, rules
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
+from helios_desktop.etcd.failures import FAILURE_TEXTS
 from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.logs import LOGS
 
-ETCD: Final = Plugin(sources=(MEMBERS, LOGS), rules=rules, adviser=EtcdAdviser())
+ETCD: Final = Plugin(
+    sources=(MEMBERS, LOGS),
+    rules=rules,
+    adviser=EtcdAdviser(),
+    failures=FAILURE_TEXTS,
+    choices=(choices.ETCD, choices.SSH),
+)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from click.core import ParameterSource
 
-from helios_desktop.core.config.connection_options import connection_options
+from helios_desktop.core.config.connection_options import connection_options, endpoint_addresses
 from helios_desktop.core.system.command_line import Group, run_program, write_output
 from helios_desktop.core.system.process import raise_open_files, take_secrets
 from helios_desktop.core.system.terminal import escaped_output
@@ -122,7 +122,6 @@ def command(context: click.Context, /, **options: Any) -> None:
 def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
-    from helios_desktop.core.sources.net.address import etcd_endpoints  # noqa: PLC0415 - slow
     from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - slow
     from helios_gateway import service  # noqa: PLC0415 - slow
     from helios_gateway.config import reading  # noqa: PLC0415 - slow
@@ -140,7 +139,7 @@ def _serve(options: Mapping[str, Any]) -> None:
     if "endpoints" in options:
         if options.get("cluster", ("etcd",)) != ("etcd",):
             raise click.UsageError("use either --cluster or --endpoints, not both")
-        arguments[_KEYS["cluster"]] = reading.ConfigArgument("--endpoints", [etcd_endpoints(options["endpoints"])])
+        arguments[_KEYS["cluster"]] = reading.ConfigArgument("--endpoints", [endpoint_addresses(options["endpoints"])])
     access = {field.name: options[field.name] for field in dataclasses.fields(SourceOptions) if field.name in options}
 
     def read_config() -> "Config":

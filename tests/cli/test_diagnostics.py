@@ -56,7 +56,7 @@ def test_missing_or_old_ssh_is_a_note(
 
 
 def test_windows_gets_the_alternatives_to_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.cli.diagnostics.IS_WINDOWS", True)
+    monkeypatch.setattr("helios_desktop.etcd.ssh.version.IS_WINDOWS", True)
     result = result_of(DiagnosticStep.SSH, tmp_path)
     assert result.outcome is Outcome.NOTE
     assert "ssh -N -L" in result.advice

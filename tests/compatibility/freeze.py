@@ -25,6 +25,7 @@ from helios_desktop.core.recordings.importing import import_logs, write_run
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.version import program_version
+from helios_desktop.plugins import register_plugins
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.schema import Config
@@ -122,6 +123,7 @@ def freeze(target: Path) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     if program_version() != project_version():
         sys.exit(f"Version {program_version()} is installed, not {project_version()}. Install the project again.")
     if (RELEASES / project_version()).exists():

@@ -139,7 +139,7 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
         assert [incident.key for incident in restore(stored).open_incidents] == incidents
         assert leaves(old) <= leaves(new)
         for observer in restore(stored).observers.values():
-            assert observer.capabilities.reports_candidates is (observer.source == "")
+            assert observer.capabilities.reports_candidates is (observer.source == "helios")
 
 
 def test_settings_are_read(release: Path) -> None:

@@ -22,7 +22,8 @@ import sys
 from helios_desktop.cli.main import main
 
 assert main(["--help"]) == 0
-print(sorted({"aiohttp", "numpy", "PySide6", "textual", "helios_desktop.cli.commands.tail"} & set(sys.modules)))
+large = {"aiohttp", "numpy", "PySide6", "textual", "helios_desktop.cli.commands.tail", "helios_desktop.etcd"}
+print(sorted(large & set(sys.modules)))
 """
 
 MODULES = """

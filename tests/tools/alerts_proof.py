@@ -24,6 +24,7 @@ import trustme
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
+from helios_desktop.plugins import register_plugins
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
 from tests.e2e.etcd.test_recorder import add_account, environment_in
 from tests.programs import find_server
@@ -170,4 +171,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     main()

@@ -18,6 +18,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
@@ -118,4 +119,5 @@ def main(target: str) -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main(sys.argv[1]))

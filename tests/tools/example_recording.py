@@ -22,6 +22,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.plugins import register_plugins
 from tests.e2e.etcd.cluster import Cluster, EtcdError
 
 CALM_S: Final = 55
@@ -68,4 +69,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     main()

@@ -30,6 +30,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.plugins import register_plugins
 from tests.etcd.live.hostile_member import ATTACKS, METRICS, Asked, honest, serving
 
 MAX_LAG_S: Final = 0.5
@@ -150,4 +151,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main())

@@ -24,6 +24,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -267,4 +268,5 @@ async def _draw(app: QApplication, folder: Path, names: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     raise SystemExit(main(sys.argv[1:]))

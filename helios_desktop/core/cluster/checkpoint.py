@@ -26,9 +26,9 @@ from helios_desktop.core.cluster.state import (
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.legacy_incident import upgraded_incident
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import HELIOS_SOURCE, Observation
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.readers import READERS
 
 FOLD_VERSION: Final = 76
 """Raise this version whenever the same observations lead to another state, or the fields of the state change.
@@ -121,6 +121,11 @@ def store(state: ClusterState) -> bytes:
     """Return the state as compressed JSON, about ten kilobytes per node."""
     pending = tuple(_store_pending(key, known) for key, known in state.pending_events.items())
     plain = {field.name: getattr(state, field.name) for field in _PLAIN_FIELDS}
+    # Earlier versions, which can be clients of a recorder, know Helios only without a name.
+    plain["observers"] = {
+        name: replace(observer, source="") if observer.source == HELIOS_SOURCE else observer
+        for name, observer in state.observers.items()
+    }
     text = _encode(_StoredState(**plain, pending_events=pending))
     if len(text) >= _SHORTENED_BYTES:
         text = _encode(_shortened(msgspec.json.decode(text)))
@@ -158,9 +163,9 @@ def _upgrade_from_0_2_0(state: object) -> None:
         if isinstance(observer, dict) and "phase" in observer:
             for key, part in (("connection", ConnectionState), ("traffic", Traffic), ("freshness", Freshness)):
                 observer[key] = {name: observer.pop(name) for name in part.__struct_fields__ if name in observer}
-            source, stored = SOURCES.get(str(observer.get("source"))), observer.get("capabilities")
-            if source is not None and isinstance(stored, dict):
-                observer["capabilities"] = asdict(source.reader.capabilities) | stored
+            reader, stored = READERS.get(str(observer.get("source") or HELIOS_SOURCE)), observer.get("capabilities")
+            if reader is not None and isinstance(stored, dict):
+                observer["capabilities"] = asdict(reader.capabilities) | stored
 
 
 def _with_new_topics(observer: ObserverState) -> ObserverState:
@@ -173,12 +178,13 @@ def _with_new_topics(observer: ObserverState) -> ObserverState:
 
 def _restore_memory(observer: ObserverState) -> ObserverState:
     """Convert the memory from plain JSON values to the type that only its source knows."""
-    source = SOURCES.get(observer.source)
-    if source is None:
+    observer = replace(observer, source=observer.source or HELIOS_SOURCE)
+    reader = READERS.get(observer.source)
+    if reader is None:
         raise CheckpointError(f"unknown source: {observer.source!r}")
     if observer.memory is None:
         return observer
-    return replace(observer, memory=msgspec.json.decode(_encode(observer.memory), type=source.reader.memory))
+    return replace(observer, memory=msgspec.json.decode(_encode(observer.memory), type=reader.memory))
 
 
 def _store_pending(key: PendingKey, known: PendingEvent) -> _StoredPendingEvent:

@@ -42,6 +42,7 @@ from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange
 from helios_desktop.core.model.observation import (
     CONNECTED,
+    HELIOS_SOURCE,
     RECEIVING,
     Cause,
     ConnectionChange,
@@ -52,7 +53,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.readers import READERS
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
 """Beyond this, the observers of removed members are forgotten."""
@@ -120,7 +121,7 @@ def _read(state: ClusterState, observer: ObserverState, observation: Observation
         for other in state.observers.values()
         if other.source == observer.source and other.name != observer.name
     ]
-    return SOURCES[observer.source].reader.read(observer.memory, observer.report, observation, others)
+    return READERS[observer.source].read(observer.memory, observer.report, observation, others)
 
 
 def _count(
@@ -223,11 +224,10 @@ def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
 def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:
     """Return the observer with this name; a new one if there is none, or if it announces another source."""
     known = state.observers.get(name)
-    source = announced if announced in SOURCES else ""
-    if known is not None and known.memory is not None and source in {"", known.source}:
+    source = announced if announced in READERS else HELIOS_SOURCE if known is None else known.source
+    if known is not None and known.memory is not None and source == known.source:
         return known
-    source = source or ("" if known is None else known.source)
-    reader = SOURCES[source].reader
+    reader = READERS[source]
     return replace(
         known or ObserverState(name), source=source, capabilities=reader.capabilities, memory=reader.memory()
     )

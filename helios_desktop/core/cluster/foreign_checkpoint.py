@@ -33,7 +33,14 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation, tick
+from helios_desktop.core.model.observation import (
+    HELIOS_SOURCE,
+    ConnectionChange,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
 from helios_desktop.core.model.topics import Topic
 
 _MAX_OBSERVATIONS: Final = 5_000
@@ -104,9 +111,10 @@ def restore_foreign(stored: bytes) -> ClusterState:
         name = observation.observer
         if name not in state.observers:
             source = read.observers.get(name, {}).get("source", "")
+            expected = HELIOS_SOURCE if source == "" else source
             change = ConnectionChange(Phase.IDLE, source=str(source))
             state, _events = fold(state, connection_observation(name, 0, observation.received_ns, change))
-            if name not in state.observers or state.observers[name].source != source:
+            if name not in state.observers or state.observers[name].source != expected:
                 raise CheckpointError(f"unknown source: {source!r}")
         state, _events = fold(state, observation)
     # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.

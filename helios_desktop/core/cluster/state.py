@@ -17,7 +17,15 @@ from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
-from helios_desktop.core.model.observation import RECEIVING, STATUS_PERIOD_NS, Cause, Diagnosis, Observation, Phase
+from helios_desktop.core.model.observation import (
+    HELIOS_SOURCE,
+    RECEIVING,
+    STATUS_PERIOD_NS,
+    Cause,
+    Diagnosis,
+    Observation,
+    Phase,
+)
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -173,7 +181,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     """What a gateway or an etcd member has reported, and how its reports reach the monitor."""
 
     name: str
-    source: str = ""
+    source: str = HELIOS_SOURCE
     """A key of `SOURCES`."""
     capabilities: Capabilities = Capabilities()
     memory: object = None
@@ -445,7 +453,8 @@ class ClusterState(Struct, frozen=True, gc=False):
     @property
     def source(self) -> str:
         """The name of the cluster's source, and not that of a gateway that passes on its observations."""
-        return next((observer.source for observer in self.observers.values() if observer.source), "")
+        sources = (observer.source for observer in self.observers.values())
+        return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
 
     def role_text(self, role: Role) -> str:
         """Return what the role of one of its members is called, in lower case."""

@@ -132,7 +132,7 @@ def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
     """Return the addresses, with TLS if there are settings for it and the scheme leaves that open, like `etcd://`."""
     return tuple(
         replace(address, scheme="https")
-        if tls.is_requested and address.source and not (address.is_ssh or address.is_plain)
+        if tls.is_requested and not address.is_helios and not (address.is_ssh or address.is_plain)
         else address
         for address in addresses
     )

@@ -49,6 +49,15 @@ _OPTIONS: Final = (
 )
 
 
+def endpoint_addresses(endpoints: str) -> str:
+    """Return the value of `--endpoints` as addresses. Raises `click.UsageError`."""
+    from helios_desktop.core.sources.registry import member_source  # noqa: PLC0415 - it would delay --help
+
+    if (source := member_source()) is None:
+        raise click.UsageError("--endpoints is for etcd, which this installation does not support.")
+    return source.qualify(endpoints)
+
+
 def connection_options(callback: _Callback) -> _Callback:
     """Add the options to a command. Apart from `endpoints`, each has the name of a field of `SourceOptions`."""
     for option in reversed(_OPTIONS):

@@ -31,6 +31,7 @@ from helios_desktop.core.journal.errors import (
     reason_of,
 )
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, encode_manifest, find_manifest
+from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, is_locked, move_existing, remove, restore_moved
 from helios_desktop.core.system.portable import join_command
@@ -59,6 +60,9 @@ def open_reader(path: Path) -> JournalReader:
             reader = stack.enter_context(JournalReader(path))
             reader.meta()  # these are always needed, and their texts can be invalid
             reader.runs()
+            if name := missing_source(reader):
+                advice = "Open it with a complete installation of Helios Desktop."
+                raise RecordingError(f"{path} is a recording of {name}, which this installation cannot read. {advice}")
             stack.pop_all()
             return reader
     except FAILURES as error:

@@ -31,6 +31,9 @@ _NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
 _MEMBER_ID: Final = re.compile(r"\b[0-9a-f]{8,16}\b")
 _MAX_QUOTE: Final = 240
 
+HELIOS_SOURCE: Final = "helios"
+"""The name of the source of each address and observer that names no other."""
+
 
 class Kind(StrEnum):
     """What the text of an observation is."""

@@ -18,8 +18,8 @@ from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Ou
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
+from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import in_background
-from helios_desktop.etcd.ssh.machine import SshMachines
 
 MEMBERS_WITHIN_S: Final = 10.0
 """Members are found after the second status, and over SSH each of them needs a login."""
@@ -35,8 +35,8 @@ _DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
 
 def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
     """Keep the SSH logins of a cluster meanwhile, so that its tests and its monitor need each answer only once."""
-    uses_ssh = any(address.is_ssh for address in config.addresses)
-    return SshMachines.keep(config.endpoint(config.address)) if uses_ssh else nullcontext()
+    source = member_source() if any(address.is_ssh for address in config.addresses) else None
+    return nullcontext() if source is None else source.keep_logins(config.endpoint(config.address))
 
 
 async def hand_over(logins: AsyncExitStack) -> None:

@@ -9,8 +9,8 @@ from itertools import chain
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.cluster_check import hand_over, keep_logins
-from helios_desktop.core.sources.registry import LIVE_SOURCES
-from helios_desktop.core.sources.source import NO_PAST, FilesError, MemberSource, OnProgress
+from helios_desktop.core.sources.registry import LIVE_SOURCES, member_source
+from helios_desktop.core.sources.source import FilesError, MemberSource, OnProgress
 from helios_desktop.core.system.tasks import Tasks
 
 
@@ -29,7 +29,7 @@ async def with_logged_past(
     """
     source = LIVE_SOURCES[config.address.source]
     if not isinstance(source, MemberSource):
-        raise FilesError(NO_PAST)
+        raise FilesError((member_source() or source).wording.no_past)
     async with AsyncExitStack() as logins:
         await logins.enter_async_context(keep_logins(config))
         endpoints = [config.endpoint(address) for address in config.addresses]

@@ -14,8 +14,8 @@ from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.reprocess import RunWriter
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import FilesError, FileSource, OnProgress
+from helios_desktop.core.sources.registry import file_source
+from helios_desktop.core.sources.source import FilesError, OnProgress
 from helios_desktop.core.system.version import program_version
 
 
@@ -24,7 +24,8 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
 
     paths: files, folders or archives; `-` is standard input
     """
-    read_files = next(source.read_files for source in SOURCES.values() if isinstance(source, FileSource))
+    if (source := file_source()) is None:
+        raise RecordingError(f"{paths[0]} is not a recording, and this installation reads no logs. Choose a recording.")
     last = (0, 0)
 
     def report(done: int, total: int) -> None:
@@ -33,7 +34,7 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
         on_progress(done, total)
 
     try:
-        contents = read_files(paths, report)
+        contents = source.read_files(paths, report)
     except FilesError as error:
         raise RecordingError(str(error)) from error
     meta = {"cluster": contents.cluster, "remarks": "\n".join(contents.remarks)}

@@ -1,4 +1,4 @@
-"""Where observations come from: one folder per source, and `net/` and `ssh/`, which they share.
+"""Where observations come from: `helios/`, and `net/`, which it shares with the sources of plugins.
 
 `source.py` says what a source provides, and `registry.py` lists all sources.
 """

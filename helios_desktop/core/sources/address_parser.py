@@ -5,22 +5,10 @@ import re
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.sources.net.address import (
-    ETCD_PORTS,
-    Address,
-    AddressError,
-    Scheme,
-    etcd_endpoints,
-    socket_address,
-    split_location,
-    ssh_address,
-)
+from helios_desktop.core.sources.net.address import Address, AddressError, Scheme, split_location
 from helios_desktop.core.sources.registry import LIVE_SOURCES, source_of_scheme
 
 _SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
-
-_ETCD: Final = "etcd"
-"""The only source that is reached through SSH or a unix socket."""
 
 _DEFAULT_PORTS: Final[dict[Scheme, int]] = {"http": 80, "https": 443}
 
@@ -47,8 +35,8 @@ def parse_address(text: str) -> Address:
     """Parse `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` or `[fe80::1%eth0]:8080`.
 
     Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
-    paths of the gateway's own API are removed. An endpoint of etcdctl is etcd if it is a unix socket or has one of
-    `ETCD_PORTS`; a Helios gateway on such a port needs `ws://` or `wss://`.
+    paths of the gateway's own API are removed. Another source has its own schemes, and its `ports`: there, a Helios
+    gateway needs `ws://` or `wss://`.
 
     Raises `AddressError` for anything else, and for an address that contains a password, a token or, except in
     `ssh://user@host`, a username.
@@ -56,15 +44,15 @@ def parse_address(text: str) -> Address:
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
         raise AddressError("The address is empty. Enter one like localhost:8080.")
-    if (socket := socket_address(text, _ETCD)) is not None:
-        return socket
+    for other in LIVE_SOURCES.values():
+        if (address := other.parse_address(text)) is not None:
+            return address
     explicit = _EXPLICIT_SCHEME.match(text)
     name = "" if explicit is None else explicit[1].lower()
-    if explicit is not None and name == "ssh":
-        return ssh_address(text[explicit.end() :], _ETCD)
     source = source_of_scheme(name.removesuffix("+http"))
     if name and name not in _SCHEMES and source is None:
-        raise AddressError(f"Unsupported scheme “{name}”: use ssh, etcd, unix, http, https, ws or wss.")
+        others = "".join(f"{scheme}, " for other in LIVE_SOURCES.values() for scheme in other.schemes)
+        raise AddressError(f"Unsupported scheme “{name}”: use {others}http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
     host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
@@ -72,8 +60,9 @@ def parse_address(text: str) -> Address:
     if source is not None:
         scheme: Scheme = "https" if name == f"{source.name}s" else "http"
         return Address(scheme, host, port or source.default_port, path, source.name, is_plain=name.endswith("+http"))
-    if port in ETCD_PORTS and not path and not name.startswith("ws"):
-        return Address("https" if name == "https" else "http", host, port, source=_ETCD, is_plain=name == "http")
+    owner = next((other.name for other in LIVE_SOURCES.values() if port in other.ports), None)
+    if port and owner and not path and not name.startswith("ws"):
+        return Address("https" if name == "https" else "http", host, port, source=owner, is_plain=name == "http")
     is_local = Address("http", host, 80).is_loopback
     scheme = _SCHEMES[name] if name else "http" if is_local else "https"
     return Address(scheme, host, port or _DEFAULT_PORTS[scheme], path)
@@ -107,8 +96,9 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
             address = parse_address(part if "://" in part else prefix + part)
         except AddressError as error:
             raise AddressError(f"Address {number}: {error}") from None
-        if not address.source and any(other.source == _ETCD for other in addresses.values()):
-            address = parse_address(etcd_endpoints(part))  # as in `https://one:2379,https://one:2479`
+        source = next((LIVE_SOURCES[other.source] for other in addresses.values() if not other.is_helios), None)
+        if address.is_helios and source is not None:
+            address = parse_address(source.qualify(part))  # as in `https://one:2379,https://one:2479`
         if address.is_ssh and "://" not in part:
             model = next(iter(addresses.values()))
             address = replace(address, user=address.user or model.user, port=address.port or model.port)

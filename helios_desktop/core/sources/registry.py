@@ -7,8 +7,10 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.source import LiveSource, Source
+from helios_desktop.core.sources.net.address import OTHER_PORTS, Address
+from helios_desktop.core.sources.net.proxies import PROXY_FINDERS
+from helios_desktop.core.sources.readers import READERS
+from helios_desktop.core.sources.source import FileSource, LiveSource, MemberSource, Source
 
 SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 LIVE_SOURCES: Final[dict[str, LiveSource]] = {HELIOS.name: HELIOS}
@@ -20,9 +22,22 @@ read_frame: Final = decode
 
 def add_source(source: Source) -> None:
     """Make a source known by its name."""
-    SOURCES[source.name] = source
+    SOURCES[source.name], READERS[source.name] = source, source.reader
     if isinstance(source, LiveSource):
         LIVE_SOURCES[source.name] = source
+        OTHER_PORTS.update(source.ports)
+        if source.find_proxy is not None:
+            PROXY_FINDERS[source.name] = source.find_proxy
+
+
+def file_source() -> FileSource | None:
+    """Return the source that reads log files; None if no plugin has one."""
+    return next((source for source in SOURCES.values() if isinstance(source, FileSource)), None)
+
+
+def member_source() -> MemberSource | None:
+    """Return the source that `--endpoints` and SSH are for; None if no plugin has one."""
+    return next((source for source in SOURCES.values() if isinstance(source, MemberSource)), None)
 
 
 def is_message(observation: Observation) -> bool:
@@ -34,8 +49,8 @@ def is_message(observation: Observation) -> bool:
 
 def source_of_scheme(scheme: str) -> LiveSource | None:
     """Return the source that has a scheme of its own, such as `etcd`, or `etcds` for TLS; otherwise None."""
-    name = scheme.lower().removesuffix("s")
-    return LIVE_SOURCES.get(name) if name else None
+    source = LIVE_SOURCES.get(scheme.lower().removesuffix("s"))
+    return None if source is HELIOS else source
 
 
 def accepts_tokens(addresses: Sequence[Address]) -> bool:

@@ -1,7 +1,8 @@
 """What a source is: a kind of cluster that can be watched. `registry.py` lists all of them.
 
-A source has a folder of its own. It produces observations; its reader turns them into the report of a member
-(`core/model/report.py`), live and in a replay alike. Each class below states what all sources of its kind guarantee:
+A source has a folder of its own, and a plugin (`core/plugin.py`) adds each one but Helios.
+It produces observations; its reader turns them into the report of a member (`core/model/report.py`), live and in a
+replay alike. Each class below states what all sources of its kind guarantee:
 
     Source               a name, a reader and its wording
       FileSource         reads files: etcd's logs
@@ -20,11 +21,12 @@ from typing import Any, Final, Protocol, runtime_checkable
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.check_results import CheckStep, Steps
+from helios_desktop.core.sources.check_results import CheckStep, Steps, Verdict
 from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.reader import Reader
 
@@ -33,10 +35,6 @@ Download = Callable[[int, int, Path], Awaitable[bool]]
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
 STANDARD_INPUT: Final = Path("-")
-NO_PAST: Final = (
-    "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
-    "member. For a recorder's history, use “helios-desktop fetch”."
-)
 
 
 @dataclass(frozen=True)
@@ -187,6 +185,7 @@ class Wording:
 
     address: the label of `ListedMember.address`
     begin:   the first entry of the timeline; "" for the start of the monitor
+    no_past: why --since cannot read logs, and what helps
     origin:  what a report is based on; "" for the numbers of servers and messages
     steady:  says that no loss of the members `{}` is known. Their names are joined with `steady_conjunction`
     """
@@ -197,6 +196,7 @@ class Wording:
     in_recording: str = "in a recording"
     no_graphs: str = "No member metrics"
     no_incidents: str = "No incidents"
+    no_past: str = "No access to logs. For a recorder's history, use “helios-desktop fetch”."
     no_writes: str = "No write was seen, so it is unknown whether writes worked."
     origin: str = ""
     steady: str = "{} took part throughout."
@@ -221,14 +221,18 @@ class FileSource(Source):
     """A source that knows only the past, from files.
 
     read_files: blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
+    purpose:    sentences about what such files show
+    commands:   the name of each kind of installation, and the command that saves its files
     """
 
     read_files: Callable[[Sequence[Path], OnProgress], FileContents]
+    purpose: str = ""
+    commands: tuple[tuple[str, str], ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
 class LiveSource(Source):
-    """A kind of server. Its name is the scheme of its addresses, with an additional “s” for TLS; "" for Helios.
+    """A kind of server. Except for Helios, its name is the scheme of its addresses, with an additional “s” for TLS.
 
     open_session:         prepares a session; its `run` connects
     check_plan:           returns the steps of the connection check for an address, in order
@@ -236,6 +240,11 @@ class LiveSource(Source):
     max_bytes_per_minute: what one server can add to the journal
     default_port:         for an address with this scheme and without a port
     api_paths:            users copy these together with an address, so they are removed from it
+    schemes:              those that an error lists for it
+    ports:                an address with one of these is of this source, even with `http://` or without a scheme
+    parse_address:        reads the addresses with its other schemes, and returns None for the rest
+    qualify:              returns addresses, separated by commas, with the scheme that makes them its own on any port
+    find_proxy:           None for the rules of curl
     """
 
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
@@ -244,6 +253,11 @@ class LiveSource(Source):
     max_bytes_per_minute: int
     default_port: int = 0
     api_paths: tuple[str, ...] = ()
+    schemes: tuple[str, ...] = ()
+    ports: frozenset[int] = frozenset()
+    parse_address: Callable[[str], Address | None] = lambda _text: None
+    qualify: Callable[[str], str] = lambda text: text
+    find_proxy: FindProxy | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -262,6 +276,8 @@ class MemberSource(LiveSource):
     """A source whose servers are the members themselves. Its sessions call `on_members`, and respect `earlier`.
 
     ssh_check_steps: yields the steps of the connection check that lead to a member with an `ssh://` address
+    keep_logins:     keeps the SSH logins of a cluster meanwhile, so that the user is asked only once
+    check_ssh:       the step of `doctor` for the SSH client of this machine. It blocks
     local_access:    takes the environment, and whether to search the files of this machine, too
     read_past:       reads the logs of the members from a time until now, and ends by closing an observer. There can
                      be no observation at all. Raises `FilesError`
@@ -269,5 +285,7 @@ class MemberSource(LiveSource):
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
     ssh_check_steps: Callable[[Endpoint], AbstractAsyncContextManager[Steps]]
+    keep_logins: Callable[[Endpoint], AbstractAsyncContextManager[None]]
+    check_ssh: Callable[[], Verdict]
     local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]
     read_past: Callable[[Sequence[Endpoint], int, OnProgress], Awaitable[FileContents]]

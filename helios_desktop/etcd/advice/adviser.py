@@ -10,8 +10,8 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.failures import MORE_SESSIONS
 from helios_desktop.etcd.advice.commands import build_command
+from helios_desktop.etcd.failures import MORE_SESSIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.process.open_files import limit_text
 from helios_desktop.etcd.rules.storage.space import forecast_text

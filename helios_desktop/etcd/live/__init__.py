@@ -15,9 +15,12 @@ from helios_desktop.core.sources.source import (
     SessionOptions,
     Wording,
 )
+from helios_desktop.etcd.addresses import NAME, PORTS, etcd_endpoints, find_proxy, parse_own_address
 from helios_desktop.etcd.distributions import DEFAULT_PORT
+from helios_desktop.etcd.failures import NO_PAST
 from helios_desktop.etcd.live.access import local_access
 from helios_desktop.etcd.live.reader import READER
+from helios_desktop.etcd.ssh.version import check_ssh
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> ComparingSession:
@@ -31,6 +34,12 @@ def _ssh_check_steps(endpoint: Endpoint) -> AbstractAsyncContextManager[Steps]:
     from helios_desktop.etcd.live.ssh_check_steps import ssh_steps  # noqa: PLC0415 - see above
 
     return ssh_steps(endpoint)
+
+
+def _keep_logins(endpoint: Endpoint) -> AbstractAsyncContextManager[None]:
+    from helios_desktop.etcd.ssh.machine import SshMachines  # noqa: PLC0415 - few starts need it
+
+    return SshMachines.keep(endpoint)
 
 
 async def _read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
@@ -48,15 +57,22 @@ def _check_plan(address: Address) -> tuple[CheckStep, ...]:
 
 
 MEMBERS: Final = MemberSource(
-    name="etcd",
+    name=NAME,
     reader=READER,
-    wording=Wording(address="Client URL"),
+    wording=Wording(address="Client URL", no_past=NO_PAST),
     open_session=_open_session,
     check_plan=_check_plan,
     accepts_tokens=False,
     max_bytes_per_minute=2_000_000,  # a member in an incident adds a tenth of that
     default_port=DEFAULT_PORT,
+    schemes=("ssh", NAME, "unix"),
+    ports=PORTS,
+    parse_address=parse_own_address,
+    qualify=etcd_endpoints,
+    find_proxy=find_proxy,
     ssh_check_steps=_ssh_check_steps,
+    keep_logins=_keep_logins,
+    check_ssh=check_ssh,
     local_access=local_access,
     read_past=_read_past,
 )

@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.net.address import Address, etcd_endpoints
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.source import LocalAccess
+from helios_desktop.etcd.addresses import etcd_endpoints
 from helios_desktop.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
 
 _LOOPBACK: Final = "127.0.0.1"

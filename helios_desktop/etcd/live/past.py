@@ -17,8 +17,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MEMBER, CallError
 from helios_desktop.core.sources.net.retry import needs_user
-from helios_desktop.core.sources.source import NO_PAST, FileContents, FilesError, OnProgress
+from helios_desktop.core.sources.source import FileContents, FilesError, OnProgress
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.etcd.failures import NO_PAST
 from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.responses import MemberList, hexadecimal, parse, sender_of
 from helios_desktop.etcd.live.routes.choice import open_route

@@ -7,6 +7,17 @@ from typing import Final
 from helios_desktop.core.sources.source import FileContents, FileSource, OnProgress, Wording
 from helios_desktop.etcd.logs.reader import NAME, READER
 
+_PURPOSE: Final = (
+    "Elections, stopped members, slow disks and a full database, but not whether writes worked. "
+    "They are read on this machine, and the values of keys are never stored."
+)
+_COMMANDS: Final = (
+    ("kubeadm and RKE2", "(set -C; sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz)"),
+    ("k3s", "(set -C; sudo journalctl -u k3s > cp1.log)"),
+    ("etcd under systemd", "(set -C; sudo journalctl -u etcd \\\n  -o short-iso-precise > cp1.log)"),
+)
+"""With `set -C`, the shell does not overwrite a file, which may be the only copy of an earlier log."""
+
 
 def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
     from helios_desktop.etcd.logs.contents import read_contents  # noqa: PLC0415 - few starts need it
@@ -30,4 +41,6 @@ LOGS: Final = FileSource(
         steady_conjunction="or",
     ),
     read_files=_read_files,
+    purpose=_PURPOSE,
+    commands=_COMMANDS,
 )

@@ -252,7 +252,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
         return summary
     tls_title, _field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
     uses_files = summary.field in {"ca_file", "cert_file"}
-    offers_ssh = uses_files and bool(address.source) and not address.is_ssh
+    offers_ssh = uses_files and not (address.is_helios or address.is_ssh)
     summary = replace(summary, title=tls_title or title, offers_ssh=offers_ssh)
     certificate = client_certificate(config.tls) if failure.diagnosis is Diagnosis.CLIENT_CERTIFICATE_EXPIRED else None
     if certificate is None:

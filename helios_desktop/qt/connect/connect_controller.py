@@ -19,6 +19,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.registry import file_source
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
@@ -63,6 +64,8 @@ class ConnectController:
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that do not need a cluster."""
+        synonyms = "etcd logs journalctl import past incident"
+        logs = Action("cluster.logs", "Open lo&g files…", self.ask_for_logs, MenuSection.RECORDINGS, synonyms=synonyms)
         return (
             Action(
                 "cluster.demo",
@@ -80,13 +83,7 @@ class ConnectController:
                 "Ctrl+N",
                 synonyms="add new login url",
             ),
-            Action(
-                "cluster.logs",
-                "Open lo&g files…",
-                self.ask_for_logs,
-                MenuSection.RECORDINGS,
-                synonyms="etcd logs journalctl import past incident",
-            ),
+            *(() if file_source() is None else (logs,)),
         )
 
     def start_demo(self) -> None:

@@ -8,13 +8,13 @@ from typing import Final
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLayout, QWidget
 
+from helios_desktop.core.config.choices import GATEWAY, LOGS, DialogChoice, ssh_choice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
-from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, DialogChoice
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.log_files import LogFiles
@@ -213,7 +213,7 @@ class ConnectDialog(ModalDialog):
         check = self.test.check
         hosts = () if check is None else (address.server_name for address in check.config.addresses)
         self.form.address.setText("\n".join(f"[{host}]" if ":" in host else host for host in dict.fromkeys(hosts)))
-        self.form.choose(SSH)
+        self.form.choose(ssh_choice(self.form.choice))
         self.form.focus_row("address")
 
     def _reveal(self, row: QWidget) -> None:

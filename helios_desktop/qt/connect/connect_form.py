@@ -13,14 +13,15 @@ from PySide6.QtCore import QRegularExpression, Signal
 from PySide6.QtGui import QRegularExpressionValidator
 from PySide6.QtWidgets import QCheckBox, QComboBox, QHBoxLayout, QLineEdit, QPushButton, QVBoxLayout, QWidget
 
+from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, LOGS, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
+from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
-from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, LOGS, SSH, ConnectChoice, choice_of, guess_choice
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
 from helios_desktop.qt.connect.targets import plain_text_warning
 from helios_desktop.qt.widgets.dialogs import file_to_open
@@ -56,7 +57,7 @@ class ConnectForm(QWidget):
         self.choice = self._chosen = self._guessed = GATEWAY
         self._asks_plain_text = False
         self._order: list[str] = []
-        self.choices = ChoiceBar(CHOICES if only_saves else (*CHOICES, LOGS))
+        self.choices = ChoiceBar(CHOICES if only_saves or file_source() is None else (*CHOICES, LOGS))
         self.address = AddressField()
         self.username, self.password, self.token, self.name = (QLineEdit() for _number in range(4))
         self.ca_file, self.cert_file, self.key_file = (QLineEdit() for _name in FILES)
@@ -142,7 +143,7 @@ class ConnectForm(QWidget):
         self.more.setChecked(is_used or self.skips_verify.isChecked())
 
     def _main_rows(self) -> list[str]:
-        has_files = self.choice is not SSH or self.certificates.currentIndex() > 0
+        has_files = not self.choice.is_ssh or self.certificates.currentIndex() > 0
         rows = [name for name in self.choice.rows if has_files or name not in FILES]
         return ["address", *rows, *(_LABEL_ROWS if self._only_saves else ())]
 

@@ -7,7 +7,7 @@ from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
 from PySide6.QtGui import QFont, QKeyEvent, QPainter, QPaintEvent, QPen, QShowEvent
 from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QSizePolicy, QWidget
 
-from helios_desktop.qt.connect.choices import DialogChoice
+from helios_desktop.core.config.choices import DialogChoice
 from helios_desktop.qt.style.style_sheet import GAP, RADIUS, SMALL, SPACE
 from helios_desktop.qt.style.theme import theme_of, ui_font
 from helios_desktop.qt.widgets.dialogs import stacked

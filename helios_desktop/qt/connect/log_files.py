@@ -8,6 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QDragEnterEvent, QDropEvent, QFont
 from PySide6.QtWidgets import QFileDialog, QHBoxLayout, QListWidget, QListWidgetItem, QPushButton, QWidget
 
+from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
 from helios_desktop.qt.style.theme import theme_of, ui_font
@@ -15,16 +16,6 @@ from helios_desktop.qt.widgets.dialogs import PADDING, FilesDialog, dropped_file
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
 
 _HINT: Final = "Add the logs of all members, or drop them here. They can be rotated, compressed or in an archive."
-_PURPOSE: Final = (
-    "Elections, stopped members, slow disks and a full database, but not whether writes worked. "
-    "They are read on this machine, and the values of keys are never stored."
-)
-_COMMANDS: Final = (
-    ("kubeadm and RKE2", "(set -C; sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz)"),
-    ("k3s", "(set -C; sudo journalctl -u k3s > cp1.log)"),
-    ("etcd under systemd", "(set -C; sudo journalctl -u etcd \\\n  -o short-iso-precise > cp1.log)"),
-)
-"""With `set -C`, the shell does not overwrite a file, which may be the only copy of an earlier log."""
 
 
 class LogFiles(QWidget):
@@ -103,10 +94,12 @@ class LogFiles(QWidget):
         buttons.addStretch(1)
         buttons.addWidget(self.remove)
         strong = ui_font(weight=QFont.Weight.DemiBold)
-        about = stacked(make_label("What logs show", font=strong), make_note(_PURPOSE, kind="dim"))
+        source = file_source()
+        purpose, commands = ("", ()) if source is None else (source.purpose, source.commands)
+        about = stacked(make_label("What logs show", font=strong), make_note(purpose, kind="dim"))
         about.addSpacing(PAD)
         about.addWidget(make_label("Save the log on each member", font=strong))
-        for name, command in _COMMANDS:
+        for name, command in commands:
             text = make_label(command, font=theme_of(self).mono)
             text.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
             about.addSpacing(SPACE)

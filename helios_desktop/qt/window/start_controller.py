@@ -12,6 +12,7 @@ from PySide6.QtCore import QSettings
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, Trash
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.recordings.example import write_example
+from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
@@ -77,7 +78,8 @@ class StartController:
     def create_actions(self) -> tuple[Action, ...]:
         """Return the action for the example, which the page offers only until a cluster is saved."""
         text = "Open the example o&f an etcd incident"
-        return (Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk"),)
+        action = Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk")
+        return () if member_source() is None else (action,)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""

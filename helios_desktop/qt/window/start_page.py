@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
@@ -86,10 +87,11 @@ class StartPage(QWidget):
             "Three simulated nodes on this machine.",
             is_primary=True,
         )
+        others = "" if (source := member_source()) is None else f" It also connects to {source.name}."
         self.connect_ = StartChoice(
             view,
             ("arrow", "Connect to a cluster", "Connect…"),
-            "You need the address of a Helios gateway, and a login. It also connects to etcd.",
+            f"You need the address of a Helios gateway, and a login.{others}",
             "Enter a server's address.",
         )
         self.recording = StartChoice(
@@ -266,7 +268,7 @@ class StartPage(QWidget):
             choice.display(is_small=has_saved)
             # The list of recordings has a button that opens one.
             choice.setHidden(bool(self._demo_signs or (choice is self.recording and has_saved and self.recordings)))
-        self.example.setVisible(not (has_saved or self._demo_signs))
+        self.example.setVisible(member_source() is not None and not (has_saved or self._demo_signs))
 
     def _build(self) -> None:
         self._name, self._top = make_label("Helios Desktop", kind="heading"), QWidget()

@@ -1,6 +1,5 @@
 """What the fold does for every source, shown with one that reports whatever a test gives it."""
 
-import dataclasses
 from collections.abc import Sequence
 
 import pytest
@@ -26,7 +25,7 @@ from helios_desktop.core.model.report import (
     with_status,
 )
 from helios_desktop.core.sources.reader import Reader, Reading
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.readers import READERS
 from tests.core.cluster.scene import Scene
 
 MEMBERS = tuple(ListedMember(node, f"{node}:1") for node in "abc")
@@ -53,7 +52,7 @@ def read(memory: Memory, report: MemberReport, observation: Observation, _others
 @pytest.fixture
 def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
     reader = Reader(Memory, Capabilities(is_own_process=True, lists_servers=True, has_topics=False), read)
-    monkeypatch.setitem(SOURCES, "plain", dataclasses.replace(SOURCES[""], name="plain", reader=reader))
+    monkeypatch.setitem(READERS, "plain", reader)
     made = Scene()
     for member in MEMBERS:
         made.see(connection_observation(member.address, 0, made.now_ns, ConnectionChange(Phase.LIVE, source="plain")))

@@ -20,6 +20,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.session import EtcdSession
+from helios_desktop.plugins import register_plugins
 from tests.e2e.etcd.cluster import Cluster, EtcdError, EtcdMember
 from tests.e2e.etcd.network import DROPPED
 
@@ -167,5 +168,6 @@ async def record(fault: Callable[[Capture], Awaitable[None]]) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     for capture_name in sys.argv[1:]:
         asyncio.run(record(globals()[capture_name]))

@@ -9,6 +9,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.plugins import register_plugins
 
 PASSWORD = "correct horse battery"
 
@@ -24,4 +25,5 @@ def journal_at(url: str, folder: Path) -> Path:
 
 
 if __name__ == "__main__":
+    register_plugins()
     asyncio.run(watch(cluster_at(sys.argv[1]), Path(sys.argv[2]), time.time_ns, lambda _monitor: None, print))

@@ -23,10 +23,10 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
-from helios_desktop.core.sources.net.address import etcd_endpoints
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.etcd.addresses import etcd_endpoints
 from helios_desktop.etcd.live import MEMBERS as SOURCE
 from tests.e2e.etcd.cluster import ETCD, free_port, until
 from tests.trust import pem_file

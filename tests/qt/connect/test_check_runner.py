@@ -14,8 +14,8 @@ from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.etcd.choices import SSH
 from helios_desktop.qt.connect.check_runner import RunCheck
-from helios_desktop.qt.connect.choices import SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.qt import user

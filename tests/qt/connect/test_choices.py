@@ -2,8 +2,9 @@
 
 import pytest
 
+from helios_desktop.core.config.choices import GATEWAY, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.qt.connect.choices import ETCD, GATEWAY, SSH, ConnectChoice, choice_of, guess_choice
+from helios_desktop.etcd.choices import ETCD, SSH
 
 
 @pytest.mark.parametrize(

@@ -12,9 +12,10 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QFileDialog, QLabel, QWidget
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.connect.choices import ETCD, GATEWAY, SSH
+from helios_desktop.etcd.choices import ETCD, SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
 from tests.qt import user

@@ -8,9 +8,10 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication, QMenu
 
-from helios_desktop.qt.connect.choices import ETCD, LOGS
+from helios_desktop.core.config.choices import LOGS
+from helios_desktop.etcd.choices import ETCD
+from helios_desktop.etcd.logs import _COMMANDS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.log_files import _COMMANDS
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.recordings import Until

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from helios_desktop.core.system.process import tune
+from helios_desktop.plugins import register_plugins
 from tests.docs import performance
 from tests.tools.benchmarks import (
     clusters,
@@ -78,4 +79,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main())

@@ -14,6 +14,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.plugins import register_plugins
 from tests.tools.benchmarks.day import of_etcd
 from tests.tools.benchmarks.process import own_mib
 from tests.tools.truth.gateway import START_NS
@@ -42,5 +43,6 @@ async def _growth_mib(folder: Path, hours: float) -> float:
 
 
 if __name__ == "__main__":
+    register_plugins()
     with tempfile.TemporaryDirectory() as temporary:
         print(asyncio.run(_growth_mib(Path(temporary), float(sys.argv[1]))))

@@ -12,6 +12,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.history import series
 from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
@@ -43,6 +44,7 @@ async def measure(_window: MainWindow, host: WindowHost, hours: float, count: in
 
 
 if __name__ == "__main__":
+    register_plugins()
     measured = partial(measure, hours=float(sys.argv[1]), count=int(sys.argv[2]))
     with tempfile.TemporaryDirectory() as own_folder:
         sys.exit(measure_program(Path(own_folder), DemoOptions(seed=1, speed=SPEED), measured))

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.recordings.importing import import_logs
+from helios_desktop.plugins import register_plugins
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output
 
@@ -107,5 +108,6 @@ def measure(is_tiny: bool) -> list[Figure]:
 
 
 if __name__ == "__main__":
+    register_plugins()
     import_logs([Path(name) for name in sys.argv[2:]], Path(sys.argv[1]), lambda _done, _total: None)
     print(time.process_time(), int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024)

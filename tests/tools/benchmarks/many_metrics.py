@@ -27,6 +27,7 @@ from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.process import tune
+from helios_desktop.plugins import register_plugins
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output, own_mib
 from tests.tools.truth.gateway import START_NS
@@ -79,6 +80,7 @@ async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     tune()
     with tempfile.TemporaryDirectory() as temporary:
         asyncio.run(_print_sizes(Path(temporary), int(sys.argv[1]), int(sys.argv[2])))

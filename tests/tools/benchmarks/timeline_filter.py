@@ -16,6 +16,7 @@ from PySide6.QtCore import QTimer
 from helios_desktop.cli.main import main
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app import desktop
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -104,6 +105,7 @@ def _drive(window: MainWindow, steps: Iterator[None]) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     tune()
     desktop.run = partial(desktop.run, opened=lambda window: _drive(window, _use(window)))
     sys.exit(main(sys.argv[1:]))

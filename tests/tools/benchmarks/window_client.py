@@ -20,6 +20,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
@@ -114,5 +115,6 @@ def _click_on(watcher: Watcher, stop: threading.Event) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     measured = partial(measure, port=int(sys.argv[1]), messages=int(sys.argv[2]))
     sys.exit(measure_program(Path(sys.argv[3]), DemoOptions(), measured))

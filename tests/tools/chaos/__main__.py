@@ -22,6 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.plugins import register_plugins
 from tests.e2e.etcd.cluster import ETCD
 from tests.e2e.nats.gateways import NATS_SERVER
 from tests.tools.chaos.plan import RECORDER_FAULTS, plan_waves
@@ -136,4 +137,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main())

@@ -17,6 +17,8 @@ from typing import Final
 
 import msgspec
 
+from helios_desktop.plugins import register_plugins
+
 SCALES: Final = (1, 2)
 SCREEN_PX: Final = (2560, 1440)
 FOLDER: Final = Path("build/gallery")
@@ -98,4 +100,5 @@ def _run(options: argparse.Namespace) -> int:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main(sys.argv[1:]))

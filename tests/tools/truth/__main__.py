@@ -10,6 +10,7 @@ from dataclasses import fields
 from itertools import chain
 from typing import Final
 
+from helios_desktop.plugins import register_plugins
 from tests.tools.truth.faults import KINDS
 from tests.tools.truth.incidents import IncidentTally
 from tests.tools.truth.run import VARIANTS, Result, Run, Tally, random_scenario
@@ -43,7 +44,7 @@ def run_all(seeds: Iterable[int], kind: str, *, has_story: bool = False) -> Iter
     tasks = [(seed, variant, kind, has_story) for seed in seeds for variant in VARIANTS]
     if len(tasks) <= len(VARIANTS):
         return chain.from_iterable(map(_run, tasks))
-    with ProcessPoolExecutor(os.cpu_count()) as pool:
+    with ProcessPoolExecutor(os.cpu_count(), initializer=register_plugins) as pool:
         return chain.from_iterable(list(pool.map(_run, tasks, chunksize=8)))
 
 
@@ -90,4 +91,5 @@ def print_incidents(results: Iterable[Result]) -> None:
 
 
 if __name__ == "__main__":
+    register_plugins()
     sys.exit(main())

@@ -6,6 +6,7 @@ aiohttp takes 0.2 s to import, so whatever connects is imported when it is neede
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
+from helios_desktop.core.model.observation import HELIOS_SOURCE
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.helios.reader import READER
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
@@ -37,7 +38,7 @@ def _open_download(endpoint: Endpoint) -> AbstractAsyncContextManager[Download]:
 
 
 HELIOS: Final = GatewaySource(
-    name="",
+    name=HELIOS_SOURCE,
     reader=READER,
     open_session=_open_session,
     accepts_tokens=True,

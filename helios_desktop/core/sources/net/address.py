@@ -7,14 +7,13 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 from urllib.parse import urlsplit
 
+from helios_desktop.core.model.observation import HELIOS_SOURCE
+
 Scheme = Literal["http", "https", "ssh"]
 
-ETCD_PORTS: Final = frozenset({2379, 4001, 12379, 22379, 32379})
-"""The client ports of etcd's distributions, and of the local clusters in its documentation."""
+OTHER_PORTS: Final[set[int]] = set()
+"""The `LiveSource.ports` of all sources. On these, the address of a Helios gateway needs `ws://` or `wss://`."""
 
-_SOCKET: Final = re.compile(r"unix(s?):(?://)?(.*)", re.IGNORECASE | re.DOTALL)
-_MAX_SOCKET_BYTES: Final = 107
-_ENDPOINT_SCHEME: Final = re.compile(r"([\w+]+://)?")
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
 _SSH_HOST: Final = re.compile(r"\w[\w.-]{0,252}", re.ASCII)
@@ -36,7 +35,7 @@ class Address:
     """The address of one gateway.
 
     host: a name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`
-    source: the name of the source, "" for a Helios gateway
+    source: the name of the source
     path: the prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none
     user: the account for SSH, "" for the one that `ssh` chooses
     is_socket: the host is the path of a unix socket, and the port is 0
@@ -51,7 +50,7 @@ class Address:
     host: str
     port: int
     path: str = ""
-    source: str = ""
+    source: str = HELIOS_SOURCE
     user: str = ""
     is_socket: bool = False
     is_plain: bool = field(default=False, compare=False)
@@ -61,6 +60,11 @@ class Address:
             is_valid = is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= _MAX_PORT
             if not is_valid or (self.path and not (self.path.startswith("/") and self.ssh_target[1])):
                 raise AddressError(_INVALID_SSH)
+
+    @property
+    def is_helios(self) -> bool:
+        """Return whether the server is a Helios gateway, or a recorder."""
+        return self.source == HELIOS_SOURCE
 
     @property
     def is_ssh(self) -> bool:
@@ -129,8 +133,8 @@ class Address:
     def __str__(self) -> str:
         if self.is_ssh:
             return f"ssh://{self.user}{'@' if self.user else ''}{self.name}"
-        # With http://, the address of a Helios gateway on such a port would be read back as that of etcd.
-        scheme = "unix" if self.is_socket else self.source or ("ws" if self.port in ETCD_PORTS else "http")
+        gateway_scheme = "ws" if self.port in OTHER_PORTS else "http"
+        scheme = "unix" if self.is_socket else gateway_scheme if self.is_helios else self.source
         if self.is_plain:
             scheme += "+http"
         return f"{scheme}{'s' if self.is_encrypted else ''}://{self.host_and_port}{self.path}"
@@ -173,7 +177,7 @@ def _split_ssh_location(text: str) -> tuple[str, int]:
     return match[1] or match[2], int(match[3] or 0)
 
 
-def ssh_address(text: str, source: str) -> Address:
+def ssh_address(text: str, source: str = HELIOS_SOURCE) -> Address:
     """Parse `[user@]host[:port][/host:port]`, which is an SSH address without its scheme. Raises `AddressError`."""
     user, _at, location = text.rpartition("@")
     if ":" in user:
@@ -186,7 +190,7 @@ def parse_jump_hosts(text: str) -> tuple[Address, ...]:
     """Parse the value of `ssh -J`: `[user@]host[:port]`, several with commas, or "" for none. Raises `AddressError`."""
     parts = text.split(",") if text.strip() else []
     try:
-        hosts = tuple(ssh_address(part.strip().removeprefix("ssh://"), "") for part in parts)
+        hosts = tuple(ssh_address(part.strip().removeprefix("ssh://")) for part in parts)
     except AddressError:
         raise AddressError(_INVALID_JUMP_HOST) from None
     if any(host.path for host in hosts):
@@ -197,27 +201,6 @@ def parse_jump_hosts(text: str) -> tuple[Address, ...]:
 def jump_hosts_text(hosts: Sequence[Address]) -> str:
     """Return the value of `ssh -J` for these hosts."""
     return ",".join(str(host).removeprefix("ssh://") for host in hosts)
-
-
-def socket_address(text: str, source: str) -> Address | None:
-    """Parse `unix://path` or `unix:path`, with `unixs` for TLS; None for another scheme. Raises `AddressError`."""
-    match = _SOCKET.fullmatch(text)
-    if match is None:
-        return None
-    address = Address("https" if match[1] else "http", match[2], 0, source=source, is_socket=True)
-    if not (address.server_name and match[2].isprintable() and len(match[2].encode()) <= _MAX_SOCKET_BYTES):
-        raise AddressError(f"This is not a socket: enter unix:///path, with at most {_MAX_SOCKET_BYTES} characters.")
-    return address
-
-
-def etcd_endpoints(text: str) -> str:
-    """Return the value of etcdctl's `--endpoints` as addresses that are those of etcd on any port."""
-    parts = (part.strip() for part in text.split(",") if part.strip())
-    return ",".join(part if _SOCKET.match(part) else _ENDPOINT_SCHEME.sub(_etcd_scheme, part, 1) for part in parts)
-
-
-def _etcd_scheme(match: re.Match[str]) -> str:
-    return {"": "etcd://", "http://": "etcd+http://", "https://": "etcds://"}.get(match[0].lower(), match[0])
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:

@@ -1,6 +1,7 @@
 """Why a connection fails, and the message for the user. `retry.py` decides whether it is retried."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
@@ -10,254 +11,182 @@ SERVER: Final = "server"
 """The default for `{server}` in the messages."""
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
-_OWN_FILES: Final = (
-    "Or set a CA file, a client certificate and its key on this machine: SSH then only forwards the port."
-)
 _BYPASS: Final = (
     "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
     "administrator for an exception."
 )
 _SIGN_IN_AGAIN: Final = "Use a new token, or sign in with a username and a password."
 _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
-MORE_SESSIONS: Final = "Raise MaxSessions in its sshd_config, then reconnect: this program needs up to 4 sessions."
 
 
-class _Texts(NamedTuple):
+class Texts(NamedTuple):
+    """The parts of a `FailureMessage`, which can contain `{server}`."""
+
     title: str
     next_step: str
     reason: str = ""
 
 
-_MESSAGES: Final = {
-    Cause.NONE: _Texts("", ""),
-    Cause.ASKED: _Texts("Disconnected by you", ""),
-    Cause.UNKNOWN_HOST: _Texts("Host not found (DNS)", "Check the address and your network connection."),
-    Cause.REFUSED: _Texts(
+MESSAGES: Final = {
+    Cause.NONE: Texts("", ""),
+    Cause.ASKED: Texts("Disconnected by you", ""),
+    Cause.UNKNOWN_HOST: Texts("Host not found (DNS)", "Check the address and your network connection."),
+    Cause.REFUSED: Texts(
         "Connection refused",
         "Check the port, and that the {server} is running.",
         "nothing is listening on that port",
     ),
-    Cause.UNREACHABLE: _Texts("{server} unreachable", "Check the network path to the {server}."),
-    Cause.TIMEOUT: _Texts("Connection timed out", "Check the address; a firewall may be dropping packets."),
-    Cause.NO_RESPONSE: _Texts(
+    Cause.UNREACHABLE: Texts("{server} unreachable", "Check the network path to the {server}."),
+    Cause.TIMEOUT: Texts("Connection timed out", "Check the address; a firewall may be dropping packets."),
+    Cause.NO_RESPONSE: Texts(
         "Timed out",
         "Check its log: it may be frozen, waiting for a quorum after starting, or at its open file limit.",
         "the {server} accepts connections, but does not respond",
     ),
-    Cause.TLS: _Texts(
+    Cause.TLS: Texts(
         "TLS connection failed",
         "Check the CA file, the client certificate, and the TLS settings of the {server}.",
     ),
-    Cause.PROXY: _Texts(
+    Cause.PROXY: Texts(
         "The proxy did not connect to the {server}",
         "Check the proxy and its variable, or add the host to no_proxy to connect directly.",
     ),
-    Cause.INTERCEPTED: _Texts("A proxy or web server responded instead of the {server}", _BYPASS),
-    Cause.PLAIN_TEXT: _Texts(
+    Cause.INTERCEPTED: Texts("A proxy or web server responded instead of the {server}", _BYPASS),
+    Cause.PLAIN_TEXT: Texts(
         "Blocked",
         "Use https://, or allow an unencrypted connection to this host.",
         "your password or token would be sent unencrypted",
     ),
-    Cause.BAD_CREDENTIALS: _Texts(
-        "Login failed", "Check them, and sign in again.", "wrong username, password or token"
-    ),
-    Cause.TOO_MANY_LOGINS: _Texts("Too many failed logins", "Wait a few minutes, then try again."),
-    Cause.REST_REFUSED: _Texts(
+    Cause.BAD_CREDENTIALS: Texts("Login failed", "Check them, and sign in again.", "wrong username, password or token"),
+    Cause.TOO_MANY_LOGINS: Texts("Too many failed logins", "Wait a few minutes, then try again."),
+    Cause.REST_REFUSED: Texts(
         "The {server} refuses REST requests, so some data is missing",
         "Sign in again. If that does not help, check that this user is an administrator.",
     ),
-    Cause.NOT_ADMIN: _Texts(
+    Cause.NOT_ADMIN: Texts(
         "Access denied",
         "Sign in as an administrator.",
         "this {server} requires the admin role",
     ),
-    Cause.NOT_FOUND: _Texts(
+    Cause.NOT_FOUND: Texts(
         "Not found (404)",
-        "Check host, port and path of the address. For etcd, write etcd://HOST:PORT.",
+        "Check host, port and path of the address.",
         "wrong path, or the {server} does not know this node",
     ),
-    Cause.NOT_HELIOS: _Texts(
+    Cause.NOT_HELIOS: Texts(
         "This is not a Helios {server}",
-        "Check the port, and whether it should be https:// instead of http://. For etcd, write etcd://HOST:PORT.",
+        "Check the port, and whether it should be https:// instead of http://.",
     ),
-    Cause.OTHER_CLUSTER: _Texts(
+    Cause.OTHER_CLUSTER: Texts(
         "Not watched",
         "Add the address of a running {server}.",
         "a {server} had this address earlier, but it may belong to another cluster now",
     ),
-    Cause.SERVER_ERROR: _Texts(
+    Cause.SERVER_ERROR: Texts(
         "The {server} returned a server error (5xx)",
         "If it persists, check the {server}'s log.",
     ),
-    Cause.SERVER_CLOSED: _Texts("The {server} closed the connection", "If it persists, check the {server}'s log."),
-    Cause.LOGIN_EXPIRED: _Texts("Your session expired", "Sign in again."),
-    Cause.REVOKED: _Texts(
+    Cause.SERVER_CLOSED: Texts("The {server} closed the connection", "If it persists, check the {server}'s log."),
+    Cause.LOGIN_EXPIRED: Texts("Your session expired", "Sign in again."),
+    Cause.REVOKED: Texts(
         "Your session was revoked",
         "Sign in again. If that fails, ask the {server}'s administrator.",
         "signed out elsewhere, or access removed",
     ),
-    Cause.TOO_SLOW: _Texts(
+    Cause.TOO_SLOW: Texts(
         "Disconnected",
         "If it persists, turn off subscriptions you do not need, or check the load of this machine.",
         "this client could not keep up, and messages were dropped",
     ),
-    Cause.TOO_MANY: _Texts(
+    Cause.TOO_MANY: Texts(
         "Disconnected",
         "It reconnects after a pause. If it persists, please report this bug.",
         "rate limit exceeded",
     ),
-    Cause.UPDATE_NEEDED: _Texts(
+    Cause.UPDATE_NEEDED: Texts(
         "This program is older than the recorder",
         "Update Helios Desktop on this machine. Until then, use the recorder's web page.",
     ),
-    Cause.SILENT: _Texts(
+    Cause.SILENT: Texts(
         "Connection timed out",
         "Check the network path to the {server}, and that it is running.",
         "no data and no reply to pings",
     ),
-    Cause.HUB_NOT_RUNNING: _Texts(
+    Cause.HUB_NOT_RUNNING: Texts(
         "Connected, but the gateway sends nothing",
         "Restart the gateway, and make sure that it starts its WebSocket hub (Gateway.Start).",
         "its WebSocket hub is not running",
     ),
-    Cause.RAFT_NOT_ENABLED: _Texts(
+    Cause.RAFT_NOT_ENABLED: Texts(
         "Connected, but Raft is not enabled on this node",
         "Start the node with Raft enabled, or connect to the gateway of another node.",
     ),
-    Cause.NO_STATUS: _Texts(
+    Cause.NO_STATUS: Texts(
         "Connected, but no status received",
         "Check the {server}'s log for status errors; Raft may be disabled.",
     ),
-    Cause.STATUS_TIMED_OUT: _Texts(
+    Cause.STATUS_TIMED_OUT: Texts(
         "The {server} is running and serves metrics, but no status",
         "Start any stopped members. If all are running, check its log.",
         "it is probably waiting for a quorum, or for its disk",
     ),
-    Cause.STATUS_BY_REST: _Texts(
+    Cause.STATUS_BY_REST: Texts(
         "No status over WebSocket; polling over REST instead",
         "Short events between two polls may be missed. Check the {server}'s log.",
     ),
-    Cause.SOCKET_BLOCKED: _Texts(
+    Cause.SOCKET_BLOCKED: Texts(
         "WebSocket blocked; polling over REST every few seconds",
         "Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it.",
     ),
-    Cause.MESSAGE_TOO_BIG: _Texts(
+    Cause.MESSAGE_TOO_BIG: Texts(
         "The {server} sent a message that is too large; it was ignored",
         "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
     ),
-    Cause.TOO_MUCH_DATA: _Texts(
+    Cause.TOO_MUCH_DATA: Texts(
         "Disconnected",
         "It reconnects after a pause. No working {server} sends that much: check its log, and who controls it.",
         "the {server} sent more data than the limit",
     ),
-    Cause.SSH_UNREACHABLE: _Texts(
-        "SSH connection failed, so the state of the {server} is unknown",
-        "Check that the machine is running, and that `ssh` reaches it in a terminal.",
-    ),
-    Cause.SSH_DENIED: _Texts(
-        "SSH login failed",
-        "Check the user (ssh://USER@HOST) and your key (`ssh-add -l`), then reconnect.",
-    ),
-    Cause.SSH_HOST_KEY: _Texts(
-        "SSH host key not trusted",
-        "Log in once with `ssh` in a terminal, as the user that runs this program, and check the fingerprint.",
-    ),
-    Cause.SSH_CANCELLED: _Texts("SSH login cancelled", "Reconnect to be asked again."),
-    Cause.SSH_UNUSABLE: _Texts("SSH cannot be used", "Check that `ssh HOST true` works in a terminal, then reconnect."),
-    Cause.SUDO: _Texts(
-        "SSH works, but sudo failed, and only root can read etcd's key",
-        f"Use an account that can run `sudo bash`. {_OWN_FILES}",
-    ),
-    Cause.NO_ETCD: _Texts(
-        "SSH works, but no etcd was found on this machine",
-        "Name a control plane node. For a non-standard port, use ssh://HOST/127.0.0.1:PORT.",
-    ),
-    Cause.SLEPT: _Texts(
+    Cause.SLEPT: Texts(
         "Disconnected",
         "It reconnects automatically; the missing time shows as a gap.",
         "this machine was asleep or frozen",
     ),
-    Cause.INTERNAL_ERROR: _Texts(
+    Cause.INTERNAL_ERROR: Texts(
         "Disconnected",
         "It reconnects after a pause. The log has the details; please report this bug.",
         "internal error in Helios Desktop",
     ),
 }
-_ROLES: Final = "https://etcd.io/docs/v3.5/op-guide/authentication/rbac/"
-_MEMBER_MESSAGES: Final = {
-    Cause.PROXY: _Texts(
-        "The proxy did not connect to the member",
-        "Check the proxy and its variable, or add the host to NO_PROXY to connect directly.",
-    ),
-    Cause.NOT_FOUND: _Texts("This is not the client port of etcd", "Check the port; it is 2379 by default."),
-    Cause.SERVER_ERROR: _Texts("The member returned an error", "If it persists, check the member's log."),
-    Cause.BAD_CREDENTIALS: _Texts("Login failed", "Check the username and the password of the etcd user."),
-    Cause.NOT_ADMIN: _Texts(
-        "Access denied",
-        f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",
-        "this etcd user lacks a role",
-    ),
-}
-"""These messages replace the messages above for the members of etcd."""
+_UNKNOWN: Final = Texts("Connection failed", "")
+"""For a cause that only a missing plugin has."""
+_MEMBER_MESSAGES: Final[dict[Cause, Texts]] = {}
+"""These messages replace the messages above for the members of a cluster."""
 _DIAGNOSED: Final = {
-    Diagnosis.FORWARDED_PORT: _Texts(
+    Diagnosis.FORWARDED_PORT: Texts(
         "No connection through the tunnel or forwarded port",
         "Check that the tunnel still works, and then that the {server} is running.",
     ),
-    Diagnosis.LOGIN_REQUIRED: _Texts(
+    Diagnosis.LOGIN_REQUIRED: Texts(
         "The {server} requires a login", "Sign in with a username (--user) or a token (HELIOS_TOKEN)."
     ),
-    Diagnosis.TOKEN_EXPIRED: _Texts("The token has expired", _SIGN_IN_AGAIN),
-    Diagnosis.TOKEN_REFUSED: _Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
-    Diagnosis.LOGIN_INTERCEPTED: _Texts("A proxy or web server refused the login", _BYPASS),
-    Diagnosis.BAD_GATEWAY: _Texts(
+    Diagnosis.TOKEN_EXPIRED: Texts("The token has expired", _SIGN_IN_AGAIN),
+    Diagnosis.TOKEN_REFUSED: Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
+    Diagnosis.LOGIN_INTERCEPTED: Texts("A proxy or web server refused the login", _BYPASS),
+    Diagnosis.BAD_GATEWAY: Texts(
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),
-    Diagnosis.SSH_SESSION_LIMIT: _Texts("SSH works, but sshd allows too few sessions", MORE_SESSIONS),
 }
 """These messages replace the message for the cause, which would be vague, or blame the wrong party."""
 _RENEWAL: Final = "The new file is used without a restart."
-_RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
-INSTEAD_OF_SSH: Final = (
-    "Run this program in WSL. Or forward one port per member, as with `ssh -N -L 12379:127.0.0.1:2379 HOST`, and "
-    "connect to etcd://127.0.0.1:12379,… with --cacert, --cert and --key."
-)
-_NEXT_STEPS: Final = {
-    Diagnosis.SSH_NOT_INSTALLED: "Install the OpenSSH client (openssh-client).",
-    Diagnosis.SSH_OF_WINDOWS: INSTEAD_OF_SSH,
-    Diagnosis.SSH_HOST_KEY_CHANGED: (
-        "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key from "
-        "known_hosts, and reconnect."
-    ),
-    Diagnosis.SSH_NEEDS_ANSWER: "Use a key without a passphrase or in ssh-agent, and add each host to known_hosts.",
-    Diagnosis.SUDO_NEEDS_PASSWORD: (
-        f"Run this in a terminal, or allow the account sudo without a password. {_OWN_FILES}"
-    ),
-    Diagnosis.SUDO_WRONG_PASSWORD: "Reconnect to enter it again.",
-    Diagnosis.SUDO_NEEDS_TERMINAL: f"Add `Defaults:USER !requiretty` to sudoers. {_OWN_FILES}",
-    Diagnosis.NODE_WITHOUT_OPENSSL: f"Install openssl there. {_OWN_FILES}",
-    Diagnosis.NODE_WITHOUT_BASH: f"Install bash there. {_OWN_FILES}",
-    Diagnosis.SSH_CLOSED_EARLY: (
-        "It was closed before the login. Check MaxStartups in sshd_config, whether this machine is banned, and any "
-        "tunnel or ProxyCommand on the way."
-    ),
-    Diagnosis.SSH_NO_FORWARDING: "The jump host forbids forwarding: check its AllowTcpForwarding and PermitOpen.",
-    Diagnosis.LOCAL_PORT: f"{_MESSAGES[Cause.REFUSED].next_step} {_IF_TUNNEL}",
+NEXT_STEPS: Final = {
+    Diagnosis.LOCAL_PORT: f"{MESSAGES[Cause.REFUSED].next_step} {_IF_TUNNEL}",
     Diagnosis.PROXY_NEEDS_LOGIN: (
         "The proxy wants its own login: that variable needs a valid one, as in http://USER:PASSWORD@HOST:PORT."
     ),
     Diagnosis.WEB_PAGE: f"{_BYPASS} Otherwise, check the port.",
     Diagnosis.REDIRECTS_TO_TLS: "Connect to that address, with https://.",
-    Diagnosis.NODE_CERTIFICATE_UNUSABLE: _RENEWAL_ON_NODE,
-    Diagnosis.NODE_CERTIFICATE_EXPIRED: _RENEWAL_ON_NODE,
-    Diagnosis.NODE_DISTRUSTS_SERVER: (
-        "Check that etcd's certificates on the node have not expired, and fit any --tls-server-name."
-    ),
-    Diagnosis.NODE_PORT_WITHOUT_TLS: "Check the port, or remove the files of the earlier installation.",
-    Diagnosis.NODE_WITHOUT_CERTIFICATES: (
-        "Set a CA file, a client certificate and its key: SSH then forwards the port."
-    ),
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key (--cert, --key).",
     Diagnosis.CLIENT_CERTIFICATE_UNUSABLE: _RENEWAL,
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: f"Renew it. {_RENEWAL}",
@@ -271,13 +200,9 @@ _NEXT_STEPS: Final = {
     Diagnosis.WRONG_SERVER_NAME: "Connect to one of these, or set it as the TLS name (--tls-server-name).",
     Diagnosis.SERVER_CERTIFICATE_EXPIRED: "Renew the certificate of the {server}.",
     Diagnosis.CA_EXPIRED: f"Renew the CA, and replace the CA file. {_RENEWAL}",
-    Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://; for etcd, use etcd:// without certificates.",
-    Diagnosis.PORT_REQUIRES_TLS: (
-        "Set the CA file and a client certificate (--cacert, --cert, --key), or use etcds://."
-    ),
-    Diagnosis.PORT_MAY_REQUIRE_TLS: (
-        f"{_IF_TUNNEL} If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT."
-    ),
+    Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",
+    Diagnosis.PORT_REQUIRES_TLS: "Set the CA file and a client certificate (--cacert, --cert, --key), or use https://.",
+    Diagnosis.PORT_MAY_REQUIRE_TLS: f"{_IF_TUNNEL} If the port requires TLS, use https://.",
     Diagnosis.PLUGIN_BLOCKS_SOCKET: "Add /ws/cluster to the skip_paths of the gateway's plugin http_access.",
 }
 """These steps replace the general advice for the cause."""
@@ -339,14 +264,33 @@ class FailureMessage:
         return f"{self.sentence} {self.next_step}".rstrip()
 
 
+@dataclass(frozen=True, kw_only=True)
+class FailureTexts:
+    """What a plugin adds to the tables above, or replaces in them."""
+
+    messages: Mapping[Cause, Texts] = field(default_factory=dict)
+    member_messages: Mapping[Cause, Texts] = field(default_factory=dict)
+    diagnosed: Mapping[Diagnosis, Texts] = field(default_factory=dict)
+    next_steps: Mapping[Diagnosis, str] = field(default_factory=dict)
+
+
+def add_failure_texts(texts: FailureTexts) -> None:
+    """Make `explain` use these texts."""
+    MESSAGES.update(texts.messages)
+    _MEMBER_MESSAGES.update(texts.member_messages)
+    _DIAGNOSED.update(texts.diagnosed)
+    NEXT_STEPS.update(texts.next_steps)
+
+
 def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosis = Diagnosis.NONE) -> FailureMessage:
     """Return the message for a cause. `detail` is the text of the system or the server, in its own language.
 
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
-    texts = _DIAGNOSED.get(diagnosis) or (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
-    next_step = _NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
+    messages = MESSAGES | _MEMBER_MESSAGES if server == MEMBER else MESSAGES
+    texts = _DIAGNOSED.get(diagnosis) or messages.get(cause, _UNKNOWN)
+    next_step = NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
     title, reason = texts.title.format(server=server), texts.reason.format(server=server)
     title = title[:1].upper() + title[1:]
     phrase = f"{title}: {reason}" if reason else title

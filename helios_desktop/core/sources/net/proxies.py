@@ -1,19 +1,25 @@
-"""Finds the HTTP proxy for an address in the environment: as etcdctl does for etcd, and as curl does for the rest."""
+"""Finds the HTTP proxy for an address in the environment: as curl does, unless its source has other rules."""
 
 import os
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from ipaddress import ip_address, ip_network
-from typing import Final
-
-from yarl import URL
+from typing import TYPE_CHECKING, Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of, status_text
 
+if TYPE_CHECKING:
+    from yarl import URL
+
+FindProxy = Callable[[Address], tuple[str, str]]
+"""Returns the name and the value of the variable with the proxy for an address; ("", "") for none."""
+PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
+"""`LiveSource.find_proxy` by the name of the source."""
 _CURL_VARIABLES: Final = {
     "http": ("http_proxy", "all_proxy", "ALL_PROXY"),  # curl ignores HTTP_PROXY, which a CGI request can set
     "https": ("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"),
@@ -25,7 +31,7 @@ class Proxy:
     """A proxy, and the environment variable that names it. The URL can contain a password."""
 
     variable: str
-    url: URL = field(repr=False)
+    url: "URL" = field(repr=False)
 
     def failure(self, detail: str, diagnosis: Diagnosis = Diagnosis.NONE) -> Failure:
         """Return a failure of this proxy, which names the variable."""
@@ -44,15 +50,11 @@ def proxy_of(address: Address) -> Proxy | None:
     """
     if address.is_loopback or address.is_ssh:
         return None
-    if address.source == "etcd":
-        # gRPC reads these variables with and without TLS.
-        variable, text = _first_set("HTTPS_PROXY", "https_proxy")
-        is_bypassed = _does_etcdctl_bypass(address)
-    else:
-        variable, text = _first_set(*_CURL_VARIABLES[address.scheme])
-        is_bypassed = _does_curl_bypass(address)
-    if not text or is_bypassed:
+    variable, text = PROXY_FINDERS.get(address.source, _find_as_curl)(address)
+    if not text:
         return None
+    from yarl import URL  # noqa: PLC0415 - it would delay each start
+
     if re.search(r"[/?#].*@", text.split("://", 1)[-1]):
         # A part of the login would be taken for the host, and so be sent to DNS and shown in errors.
         raise CallError(Proxy(variable, URL()).failure("invalid URL: percent-encode / ? # in its login"))
@@ -68,25 +70,20 @@ def through(proxy: Proxy | None) -> str:
     return "" if proxy is None else f", through the proxy in {proxy.variable}"
 
 
-def _first_set(*variables: str) -> tuple[str, str]:
+def first_set(*variables: str) -> tuple[str, str]:
+    """Return the name and the value of the first of these environment variables that is set; otherwise ("", "")."""
     return next(((name, os.environ[name]) for name in variables if os.environ.get(name)), ("", ""))
 
 
-def _does_curl_bypass(address: Address) -> bool:
-    """Entries have no port, dots around them are ignored, and `*` counts only as the whole value."""
-    _variable, text = _first_set("no_proxy", "NO_PROXY")
+def _find_as_curl(address: Address) -> tuple[str, str]:
+    """In no_proxy, entries have no port, dots around them are ignored, and `*` counts only as the whole value."""
+    _variable, text = first_set("no_proxy", "NO_PROXY")
     host = address.server_name.rstrip(".")
-    return text == "*" or any(_matches(host, entry.strip(".")) for entry in re.split(r"[\s,]+", text))
+    is_bypassed = text == "*" or any(matches(host, entry.strip(".")) for entry in re.split(r"[\s,]+", text))
+    return ("", "") if is_bypassed else first_set(*_CURL_VARIABLES[address.scheme])
 
 
-def _does_etcdctl_bypass(address: Address) -> bool:
-    """Entries can have a port, and `.domain` and `*.domain` match only subdomains."""
-    _variable, text = _first_set("NO_PROXY", "no_proxy")
-    entries = [entry.strip().removesuffix(f":{address.port}") for entry in text.split(",")]
-    return "*" in entries or any(_matches(address.server_name, entry.replace("*.", ".", 1)) for entry in entries)
-
-
-def _matches(host: str, entry: str) -> bool:
+def matches(host: str, entry: str) -> bool:
     """Return whether an entry is the host, its domain or its network."""
     try:
         ip = ip_address(host)

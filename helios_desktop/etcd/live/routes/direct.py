@@ -14,7 +14,6 @@ from helios_desktop.core.sources.net.address import (
     WILDCARD_HOSTS,
     Address,
     AddressError,
-    socket_address,
     split_location,
 )
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -27,6 +26,7 @@ from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_clo
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
 from helios_desktop.core.system.portable import IS_LINUX
 from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.etcd.addresses import socket_address
 from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
 from helios_desktop.etcd.live.node_log import LogRequest, NodeLog, read_here
@@ -235,7 +235,7 @@ def _addresses(urls: Iterable[str]) -> list[Address]:
     found = []
     for url in urls:
         with contextlib.suppress(AddressError):
-            address = socket_address(url, "etcd")
+            address = socket_address(url)
             if address is None:
                 scheme, host_and_port = split_url(url)
                 host, port, _path = split_location(host_and_port)

@@ -4,8 +4,9 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
-from helios_desktop.core.sources.net.address import ETCD_PORTS, AddressError, etcd_endpoints
+from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.etcd.addresses import PORTS, etcd_endpoints
 from helios_desktop.etcd.distributions import DISTRIBUTIONS
 
 
@@ -28,7 +29,7 @@ def test_endpoint_is_etcd_by_its_port_and_can_be_read_back(text: str, without_fi
 
 
 def test_port_of_each_distribution_is_known() -> None:
-    assert {one.port for one in DISTRIBUTIONS} <= ETCD_PORTS
+    assert {one.port for one in DISTRIBUTIONS} <= PORTS
 
 
 def test_other_ports_are_etcd_after_a_known_one_or_as_endpoints() -> None:

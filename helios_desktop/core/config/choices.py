@@ -1,4 +1,4 @@
-"""What the Connect dialog can connect to: the fields of each choice, and how it reads addresses. Without Qt."""
+"""What the Connect dialog can connect to: the fields of each choice, and how it reads addresses."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -13,11 +13,11 @@ from helios_desktop.core.sources.address_parser import (
     parse_addresses,
     split_addresses,
 )
-from helios_desktop.core.sources.net.address import Address, AddressError, etcd_endpoints
+from helios_desktop.core.sources.net.address import Address, AddressError
 
 FILES: Final = ("ca_file", "cert_file", "key_file")
-_LOGIN: Final = ("username", "password")
-_VERIFICATION: Final = ("server_name", "skips_verify")
+LOGIN: Final = ("username", "password")
+VERIFICATION: Final = ("server_name", "skips_verify")
 _SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 
@@ -38,6 +38,7 @@ class ConnectChoice(DialogChoice):
     more_title:           opens `more_rows`
     has:                  whether an address is of this kind
     qualify:              returns an address with the scheme that makes it one of this kind
+    is_ssh:               its addresses are machines to log in to
     """
 
     label: str
@@ -48,6 +49,7 @@ class ConnectChoice(DialogChoice):
     more_rows: tuple[str, ...]
     has: Callable[[Address], bool]
     qualify: Callable[[str], str]
+    is_ssh: bool = False
 
     def read(self, text: str) -> tuple[str, ...]:
         """Return the addresses in a text, so that they are of this kind also when saved. They are not checked."""
@@ -59,10 +61,10 @@ class ConnectChoice(DialogChoice):
 
 
 def _as_gateway(text: str) -> str:
-    """On a port of etcd, a gateway needs ws:// or wss://."""
+    """On a port of another source, a gateway needs ws:// or wss://."""
     with suppress(AddressError):
         address = parse_address(text)
-        if address.source and ("://" not in text or text.lower().startswith("http")):
+        if not address.is_helios and ("://" not in text or text.lower().startswith("http")):
             is_plain = address.is_plain or (address.is_loopback and not address.is_encrypted)
             return f"{'ws' if is_plain else 'wss'}://{address.name}"
     return text
@@ -74,58 +76,40 @@ GATEWAY: Final = ConnectChoice(
     "Addresses",
     "https://gateway.example.com:8443",
     "One per line: each node's gateway, or a recorder.",
-    (*_LOGIN, "name"),
+    (*LOGIN, "name"),
     "Token, certificates, label",
-    ("token", *FILES, *_VERIFICATION),
-    has=lambda address: not address.source,
+    ("token", *FILES, *VERIFICATION),
+    has=lambda address: address.is_helios,
     qualify=_as_gateway,
 )
-ETCD: Final = ConnectChoice(
-    "etcd",
-    "Endpoints and certificates",
-    "Endpoints",
-    "https://10.0.0.1:2379",
-    "One is enough. The other members are found and saved.",
-    (*FILES, "name"),
-    "Username, password, TLS server name",
-    (*_LOGIN, *_VERIFICATION, "metrics_port"),
-    has=lambda address: bool(address.source) and not address.is_ssh,
-    qualify=etcd_endpoints,
-)
-SSH: Final = ConnectChoice(
-    "etcd over SSH",
-    "SSH login only",
-    "Hosts",
-    "ubuntu@cp-1.example.com",
-    "One per line, as for ssh. Your SSH config and agent are used.",
-    ("jump_host", "certificates", *FILES, "name"),
-    "etcd user, TLS server name, metrics port",
-    (*_LOGIN, *_VERIFICATION, "metrics_port"),
-    has=lambda address: address.is_ssh,
-    qualify=lambda text: text if "://" in text else f"ssh://{text}",
-)
-CHOICES: Final = (GATEWAY, ETCD, SSH)
+CHOICES: Final = [GATEWAY]
+"""Plugins add theirs."""
 LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
 """This choice has no addresses, so `LogFiles` replaces the form."""
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectChoice:
     """Return the choice for at least one address. If they are mixed, the last in `CHOICES` counts."""
-    return next(choice for choice in reversed(CHOICES) if any(map(choice.has, addresses)))
+    return next((choice for choice in reversed(CHOICES) if any(map(choice.has, addresses))), GATEWAY)
+
+
+def ssh_choice(otherwise: ConnectChoice) -> ConnectChoice:
+    """Return the choice for SSH, if a plugin has one."""
+    return next((choice for choice in CHOICES if choice.is_ssh), otherwise)
 
 
 def guess_choice(text: str, chosen: ConnectChoice) -> ConnectChoice:
     """Return the choice that a text shows; `chosen`, which is the user's, if it fits that as well."""
     first = next(iter(_parts(text)), "")
     if _SSH_COMMAND.match(text) or ("@" in first and "://" not in first):
-        return SSH
+        return ssh_choice(chosen)
     try:
         found = choice_of([parse_address(first)])
     except AddressError:
         return chosen
     if found is not GATEWAY or text.lstrip().lower().startswith(("ws://", "wss://", "helios://")):
         return found
-    return GATEWAY if chosen is SSH and "://" in first else chosen
+    return GATEWAY if chosen.is_ssh and "://" in first else chosen
 
 
 def _parts(text: str) -> tuple[str, ...]:
