@@ -80,7 +80,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
     story.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
     assert replaying.panels.nodes.tiles["node1"].tile.state == "Leader"
-    assert replaying.panels.header.live.text().startswith("Now: node2 is leader")
+    assert replaying.panels.header.live.text().startswith("Now: node1 is unreachable")
 
 
 @pytest.mark.slow

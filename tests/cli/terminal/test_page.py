@@ -71,7 +71,7 @@ def test_killed_leader_keeps_its_place_without_its_old_values() -> None:
 def test_events_are_the_rows_of_the_timeline() -> None:
     text = screen(PlayedMonitor(captured("leader_killed", 19, {})), choices=Choices(mode="events"))
     rows = text.splitlines()
-    words = "became leader", "Writes were stopped.", ", the leader, is", "Monitoring started."
+    words = "became leader", "Writes may have paused.", ", the leader, is", "Monitoring started."
     first = rows.index(row_of(text, "Timeline")) + 1
     assert [word in row for word, row in zip(words, rows[first:], strict=False)] == [True] * 4, text
 

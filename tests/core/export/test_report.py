@@ -102,7 +102,7 @@ def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: py
         scene.wait(5)
     assert len(scene.state.role_spans["node3"]) == 50
     page = report(record(tmp_path / "long.helios", scene.observations))
-    assert any(bar.startswith("leader, term 1, 08:00:00.000 to 08:01:00.000") for bar in lanes(page))
+    assert any(bar.startswith("leader, term 1, 08:00:00.000 to 08:00:59.000") for bar in lanes(page))
 
 
 def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:

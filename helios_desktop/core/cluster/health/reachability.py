@@ -3,13 +3,11 @@
 `reachability_cases.py` says what the present reports show. Here, bad news ends only with good news.
 """
 
-from collections.abc import Mapping
-
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
-from helios_desktop.core.cluster.health.reachability_cases import assess_member
+from helios_desktop.core.cluster.health.reachability_cases import assess_member, is_any_back
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -58,19 +56,6 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
 def _checked_ns(member: MemberHealth) -> int:
     """Return the time of the report that shows a member's state; 0 if there is none."""
     return (member.reason and member.reason.at_ns) or 0
-
-
-def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
-    """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
-
-    lost: when each was last shown to be lost
-    """
-    voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
-    if not (voters and rises and rises[-1].at_ns > max(lost.values())):
-        return False
-    others = map(evidence.status, evidence.voters - voters)
-    all_follow = all(status and (status.role, status.term) == (Role.FOLLOWER, rises[-1].term) for status in others)
-    return all_follow or evidence.lacks_quorum_without(len(voters))
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:

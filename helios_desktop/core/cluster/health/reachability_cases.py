@@ -4,7 +4,7 @@ That the monitor cannot reach a member is a statement about the monitor. Whether
 The first of `_CASES` that applies decides. Each names a run on a real cluster that needs it, which the tests replay.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from itertools import takewhile
 from typing import Final
 
@@ -400,6 +400,10 @@ def _replaced_leader(member: _Member) -> MemberHealth | None:
     is_gone = observer.is_refused or silent_ns > observer.valid_ns
     if not (is_replaced and is_gone and silent_ns <= _REPLACED_WITHIN * observer.valid_ns):
         return None
+    due_ns, term = (member.last_ns or 0) + observer.capabilities.status_period_ns, observer.report.present_term
+    has_outlived = any(rise.term == term and rise.after_ns > due_ns for rise in evidence.state.writes.rises)
+    if has_outlived or is_any_back({member.node: due_ns}, evidence):
+        return None  # only its server is gone
     text = "refuses connections" if observer.is_refused else "stopped reporting, and was replaced as leader"
     return member.has(Reachability.UNREACHABLE, text, _latest_report(evidence), member.last_ns)
 
@@ -433,6 +437,19 @@ _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
     _replaced_leader,
     _unreported,
 )
+
+
+def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
+    """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
+
+    lost: when each was last shown to be lost
+    """
+    voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
+    if not (voters and rises and rises[-1].at_ns > max(lost.values())):
+        return False
+    others = map(evidence.status, evidence.voters - voters)
+    all_follow = all(status and (status.role, status.term) == (Role.FOLLOWER, rises[-1].term) for status in others)
+    return all_follow or evidence.lacks_quorum_without(len(voters))
 
 
 def refusing_majority(evidence: Evidence) -> list[str]:

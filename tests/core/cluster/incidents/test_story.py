@@ -110,7 +110,7 @@ def test_incident_that_is_over_needs_no_state() -> None:
         story.why
         == "The process of the leader ended, or its machine went down. The other members elected a new leader."
     )
-    assert story.impact.what.startswith("Stopped for 0.9 to 3.1")
+    assert story.impact.what.startswith("Possibly paused for up to 3.1")
     assert [one.what for one in story.marks] == [
         "n1 stopped responding",
         "n3 became leader",
@@ -169,7 +169,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     ("name", "title", "impact"),
     [
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
-        ("quota-exceeded", "The cluster ran out of space", "Refused for 39.9"),
+        ("quota-exceeded", "The cluster ran out of space", "Refused for 39.6"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
         ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was stopped", ""),
         ("single-killed", "n1 was stopped", "Stopped for 37.8"),
