@@ -35,11 +35,11 @@ class AppInterface(Protocol):
     def opened(self) -> tuple[OpenCluster, ...]:
         """All clusters that are open, in the order in which they were opened."""
 
-    async def start_demo(self) -> str | None:
-        """Open and show the demo cluster. Return None, or a sentence with the reason for a failure."""
+    async def start_demo(self) -> None:
+        """Open and show the demo cluster. Raises `DemoError`."""
 
-    async def connect(self, config: ClusterConfig) -> str | None:
-        """Open and show a cluster. Return None once it is connecting, or a sentence with the reason for a failure."""
+    async def connect(self, config: ClusterConfig) -> None:
+        """Open and show a cluster. Return once it is connecting."""
 
-    async def open_recording(self, *paths: Path) -> str | None:
-        """Show a recording, or logs. Return None, or why it failed as a sentence. The live cluster continues."""
+    async def open_recording(self, *paths: Path) -> None:
+        """Show a recording, or logs. The live cluster continues. Raises `RecordingError`."""

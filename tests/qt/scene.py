@@ -7,10 +7,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, cast
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess, DemoError
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
@@ -139,21 +140,22 @@ def strict_tasks() -> Tasks:
 
 
 class FakeDemo(DemoClient):
-    """A demo whose faults are only written down; `error` is what it answers."""
+    """A demo whose faults are only written down; `error` is the message of what it raises."""
 
     def __init__(self) -> None:
         super().__init__("http://127.0.0.1:4242", "admin", "drowssap")
         self.faults: list[dict[str, object]] = []
         self.error: str | None = None
 
-    async def fault(self, fault: Mapping[str, object]) -> str | None:
+    async def fault(self, fault: Mapping[str, object]) -> None:
         """Write it down."""
         self.faults.append(dict(fault))
-        return self.error
+        if self.error:
+            raise DemoError(self.error)
 
 
 class FakeHost:
-    """A program that only writes down what the window asks for; `error` is what it answers."""
+    """A program that only writes down what the window asks for; `error` is the message of what it raises."""
 
     def __init__(self, folder: Path) -> None:
         self.saved_clusters = SavedClusters(folder)
@@ -171,20 +173,21 @@ class FakeHost:
         """Return a file of the test."""
         return self._journals / f"{saved_cluster.id}.journal"
 
-    async def start_demo(self) -> str | None:
+    async def start_demo(self) -> None:
         """Count it."""
         self.demos += 1
-        return self.error
+        if self.error:
+            raise DemoError(self.error)
 
-    async def connect(self, config: ClusterConfig) -> str | None:
+    async def connect(self, config: ClusterConfig) -> None:
         """Write it down."""
         self.configs.append(config)
-        return self.error
 
-    async def open_recording(self, *paths: Path) -> str | None:
+    async def open_recording(self, *paths: Path) -> None:
         """Write it down."""
         self.recordings += paths
-        return self.error
+        if self.error:
+            raise RecordingError(self.error)
 
     def open(self, story: Story) -> OpenCluster:
         """Let a cluster be open."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import ClassVar, Final
 
 from textual import events
@@ -16,6 +17,7 @@ from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.moment import MAX_ROWS, Moment, Moments
 from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, present_row, selected_row
+from helios_desktop.core.config.cluster_config import DemoError
 from helios_desktop.core.system.version import PROGRAM
 
 REFRESH_S: Final = 1.0
@@ -182,7 +184,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         demo, fault = self._choices.demo, next_fault(self._shown, self._choices)
         if demo is not None and fault is not None:
             # It is rejected if the key is pressed again before the view shows its effect, which does no harm.
-            await demo.fault(fault[1])
+            with suppress(DemoError):
+                await demo.fault(fault[1])
 
     def action_stop(self, reason: str) -> None:
         """End the command."""

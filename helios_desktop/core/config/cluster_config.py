@@ -156,6 +156,10 @@ def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> Retentio
     return limits if is_valid else replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
 
 
+class DemoError(Exception):
+    """The demo cannot start, or has not accepted a fault. The message is for the user."""
+
+
 class DemoAccess(Protocol):
     """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
 
@@ -163,5 +167,5 @@ class DemoAccess(Protocol):
     username: str
     password: str
 
-    async def fault(self, fault: Mapping[str, object]) -> str | None:
-        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Return an error message, None on success."""
+    async def fault(self, fault: Mapping[str, object]) -> None:
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Raises `DemoError`."""

@@ -15,7 +15,7 @@ from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, retention_limits
 from helios_desktop.core.config.resolve import ResolveError, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -24,6 +24,7 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.sources.net.endpoint import Ask, Question
+from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.tasks import Tasks, uninterrupted
@@ -188,7 +189,8 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     window.bring_to_front()
     try:
         if request.files:
-            window.say(await host.show_recording(*request.files, reanalyzes=request.reanalyzes))
+            window.say("")
+            await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
         elif request.source.is_demo:
             program.demo_options = request.demo
             window.view.navigator.show(await program.fleet.open_demo())
@@ -204,12 +206,13 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             if config.lacks_login:
                 window.sign_in(config)
             else:
-                window.say(await host.connect(config, request.since_ns) or "")
+                window.say("")
+                await host.connect(config, request.since_ns)
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
         window.say(why_no_demo(error))
-    except (ResolveError, RecordingError) as error:
+    except (ResolveError, RecordingError, FilesError) as error:
         window.say(str(error))
 
 
@@ -220,25 +223,27 @@ async def _leave_empty(_question: Question) -> str:
 async def _replay(request: OpenRequest, host: WindowHost) -> None:
     """Show the recording or the logs on the command line. Raises `StartError` if they cannot be opened."""
     try:
-        sentence = await host.show_recording(*request.files, reanalyzes=request.reanalyzes)
+        await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
     except RecordingError as error:
         raise StartError(str(error)) from None
-    if sentence:
-        host.window.say(sentence)
 
 
 async def _open(start: StartOptions, host: WindowHost) -> None:
     """Show the cluster on the command line."""
     if start.request.source.is_demo:
-        problem = await host.start_demo()
+        try:
+            await host.start_demo()
+        except DemoError as error:
+            host.window.say(str(error))
         host.window.start_page.show_demo_starting("requested", is_true=False)
     else:
         # The window covers the terminal, where a question would go unnoticed.
         ask = None if start.screenshot else host.window.questions.ask
         config = await start.resolve(host.saved_clusters, host.secrets, ask)
-        problem = await host.connect(config, start.request.since_ns)
-    if problem is not None:
-        host.window.say(problem)
+        try:
+            await host.connect(config, start.request.since_ns)
+        except FilesError as error:
+            host.window.say(str(error))
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:

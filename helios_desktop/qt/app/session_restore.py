@@ -112,45 +112,48 @@ class SessionRestore:
         self._attempts = last.attempts + 1
         self._file.write(self._session())
         first, *others = sorted(self._remaining, key=lambda cluster: not cluster.is_shown)
+        errors: list[str] = []
         async with asyncio.TaskGroup() as group:
-            opening = [group.create_task(self._open(first))]
+            opening = [group.create_task(self._open(first, errors))]
             await asyncio.wait(opening, timeout=FIRST_CLUSTER_S)
-            opening += [group.create_task(self._open(cluster)) for cluster in others]
+            opening += [group.create_task(self._open(cluster, errors)) for cluster in others]
             group.create_task(self._reset_attempts())
+            await asyncio.gather(*opening)
             # At the end, because the window withdraws a message when it shows another cluster.
-            if problems := " ".join(filter(None, await asyncio.gather(*opening))):
-                show_error(problems)
+            if errors:
+                show_error(" ".join(errors))
 
-    async def _open(self, cluster: LastCluster) -> str:
-        """Return why the cluster cannot be opened, or ""."""
-        saved, problem = cluster.saved_cluster, ""
+    async def _open(self, cluster: LastCluster, errors: list[str]) -> None:
+        """Open a cluster, or add the reason for the failure to `errors`."""
+        saved = cluster.saved_cluster
         try:
             if saved is None:
                 await self._program.fleet.open_demo()
             else:
-                problem = await self._open_saved(saved)
+                await self._open_saved(saved)
         except OSError as error:
-            problem = why_no_demo(error)
+            errors.append(why_no_demo(error))
+        except TargetError as error:
+            errors.append(str(error))
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
             report_error(error, "restoring a cluster of the last session")
         # If this was cancelled, the cluster remains in the list, and the next start opens it.
         self._remaining = tuple(other for other in self._remaining if other is not cluster)
         self._changed.set()
-        return problem
 
-    async def _open_saved(self, last: SavedCluster) -> str:
+    async def _open_saved(self, last: SavedCluster) -> None:
         try:
             saved = self._program.saved_clusters.by_id(last.id) if last.id else last
         except SavedClusterError:
             saved = last  # a mistake in that file is no reason to stop monitoring
         if saved is None:
-            return ""  # the user has deleted it
+            return  # the user has deleted it
         try:
             config = make_config(saved, await load_credentials(saved, self._program.secrets) or Credentials())
         except TargetError as error:
-            return f"{saved.name or ', '.join(saved.addresses)} is not monitored. {error}"
+            name = saved.name or ", ".join(saved.addresses)
+            raise TargetError(error.field, f"{name} is not monitored. {error}") from error
         await self._program.fleet.open(dataclasses.replace(config, last_username=saved.username))
-        return ""
 
     async def _reset_attempts(self) -> None:
         await asyncio.sleep(SUCCESS_AFTER_S)

@@ -6,10 +6,10 @@ from pathlib import Path
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import WAITING, Secrets
-from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster, is_same_cluster
@@ -17,7 +17,6 @@ from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
-from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
@@ -82,32 +81,27 @@ class WindowHost:
         """All open clusters."""
         return self._program.fleet.opened
 
-    async def start_demo(self) -> str | None:
-        """Open the demo cluster and show it. Return an error message, or None."""
+    async def start_demo(self) -> None:
+        """Open the demo cluster and show it. Raises `DemoError`."""
         try:
             self._navigator.show(await self._program.fleet.open_demo())
         except OSError as error:
-            return why_no_demo(error)
-        return None
+            raise DemoError(why_no_demo(error)) from error
 
-    async def connect(self, config: ClusterConfig, since_ns: int | None = None) -> str | None:
+    async def connect(self, config: ClusterConfig, since_ns: int | None = None) -> None:
         """Open a cluster and show it. The window shows whether it can be reached.
 
-        since_ns: begin with its logs since then. If they cannot be read at all, the error message is returned
+        since_ns: begin with its logs since then. Raises `FilesError` if they cannot be read at all
         """
         fleet = self._program.fleet
         if since_ns is not None:
             read = partial(with_logged_past, self._program.asking(config), since_ns, self._tasks)
-            try:
-                config = await ProgressDialog("Reading logs", self.window).follow(read) or config
-            except FilesError as error:
-                return str(error)
+            config = await ProgressDialog("Reading logs", self.window).follow(read) or config
             for opened in fleet.opened:
                 if config.past is not None and is_same_cluster(opened.config, config):
                     await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
         self._navigator.show(await fleet.open(config))
-        return None
 
     def _ask_if_login_is_required(self, monitor: Monitor) -> None:
         """Open the dialog if the first attempt to connect without credentials is refused."""
@@ -121,15 +115,8 @@ class WindowHost:
 
         stop = monitor.listen(check)
 
-    async def open_recording(self, *paths: Path) -> str | None:
-        """Show a recording, or logs. Return a message if that fails, or if the recording is incomplete."""
-        try:
-            return await self.show_recording(*paths) or None
-        except RecordingError as error:
-            return str(error)
-
-    async def show_recording(self, *paths: Path, reanalyzes: bool = False) -> str:
-        """Show a recording, or logs. Return a message about missing parts, or "". Raises `RecordingError`."""
+    async def open_recording(self, *paths: Path, reanalyzes: bool = False) -> None:
+        """Show a recording, or logs, with a warning if parts are missing. Raises `RecordingError`."""
         window = self.window
         path = recording = only_recording(paths)
         try:
@@ -138,15 +125,16 @@ class WindowHost:
                 path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
             dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
             run = partial(dialog.run, should_stop=lambda: window.is_closed)
-            replay, sentence = await self._program.open_recording(path, reanalyzes=reanalyzes, run=run)
+            replay, warning = await self._program.open_recording(path, reanalyzes=reanalyzes, run=run)
         except CancelledError:
-            return ""
+            return
         if window.is_closed:
             await replay.close()
         else:
             self._navigator.open_file(replay, recording)
             self._navigator.open_worst_incident()
-        return sentence
+            if warning:
+                window.say(warning)
 
     async def _close(self, cluster: OpenCluster) -> None:
         await self._program.fleet.close(cluster)

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, hand_over, keep_logins
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
@@ -30,8 +31,7 @@ from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import show_dialog
 
-Command = Callable[[], Coroutine[Any, Any, str | None]]
-"""Runs a command. Returns None, or a sentence with the reason for a failure."""
+Command = Callable[[], Coroutine[Any, Any, None]]
 
 
 class ConnectController:
@@ -152,58 +152,61 @@ class ConnectController:
 
     async def _run(self, command: Command) -> None:
         try:
-            sentence = await command()
+            await command()
+        except (AddressError, DemoError, SavedClusterError, TargetError) as error:
+            self._say(str(error))
         finally:
             self._is_busy = False
             self._show_busy(False)
-        if sentence:
-            self._say(sentence)
         if (waiting := self._next) is not None:
             self._next = None
             self._start(waiting)
 
-    async def _open(self, saved_cluster: SavedCluster) -> str | None:
+    async def _open(self, saved_cluster: SavedCluster) -> None:
         credentials = await load_credentials(saved_cluster, self._host.secrets)
         if credentials is None:
-            return await self._ask_and_connect(saved_cluster)
+            await self._ask_and_connect(saved_cluster)
+            return
         try:
             config = make_config(saved_cluster, credentials)
         except TargetError as error:
-            return await self._ask_and_connect(saved_cluster, str(error))
-        return await self._host.connect(config)
+            await self._ask_and_connect(saved_cluster, str(error))
+        else:
+            await self._host.connect(config)
 
-    async def _add_gateways(self, config: ClusterConfig, addresses: str) -> str | None:
+    async def _add_gateways(self, config: ClusterConfig, addresses: str) -> None:
         known = self._saved_cluster_of(config)
-        try:
-            added = (str(address) for address in parse_addresses(addresses))
-            saved_cluster = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
-            extended = make_config(saved_cluster, config.credentials)
-            if saved_cluster.id:
-                self._host.saved_clusters.save(saved_cluster)
-                self._list_saved_clusters()
-        except (AddressError, TargetError, SavedClusterError) as error:
-            return str(error)
-        return await self._host.connect(extended)
+        added = (str(address) for address in parse_addresses(addresses))
+        saved_cluster = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
+        extended = make_config(saved_cluster, config.credentials)
+        if saved_cluster.id:
+            self._host.saved_clusters.save(saved_cluster)
+            self._list_saved_clusters()
+        await self._host.connect(extended)
 
-    async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> str | None:
-        sentences = [await self._open(saved_cluster) for saved_cluster in saved_clusters]
-        return " ".join(sentence for sentence in sentences if sentence) or None
+    async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
+        for saved_cluster in saved_clusters:
+            await self._open(saved_cluster)
 
     async def _ask_and_connect(
         self, known: SavedCluster | None, reason: str = "", logs: Sequence[Path] | None = None
-    ) -> str | None:
+    ) -> None:
         answer = await self._run_dialog(known, reason, logs=logs)
         while isinstance(answer, tuple):
-            # After a failure, the list is still there to be corrected.
-            problem = await self._host.open_recording(*answer)
-            answer = await self._run_dialog(None, problem, logs=answer) if problem else None
+            try:
+                await self._host.open_recording(*answer)
+            except RecordingError as error:
+                # The list is still there to be corrected.
+                answer = await self._run_dialog(None, str(error), logs=answer)
+            else:
+                return
         if answer is None:
-            return None
+            return
         if answer.saved_id and (
             unsaved_cluster(answer.config).needs_secret or (known is not None and known.needs_secret)
         ):
             await self._store_secrets(answer.saved_id, answer.config.credentials)
-        return await self._host.connect(answer.config)
+        await self._host.connect(answer.config)
 
     async def _store_secrets(self, saved_id: str, credentials: Credentials) -> None:
         """Store exactly what was typed, so that an old password is never used beside a new token."""
@@ -217,16 +220,15 @@ class ConnectController:
         else:
             await secrets.delete(saved_id, "token")
 
-    async def _edit(self, saved_cluster: SavedCluster) -> str | None:
+    async def _edit(self, saved_cluster: SavedCluster) -> None:
         answer = await self._run_dialog(saved_cluster, only_saves=True)
         if not isinstance(answer, Answer):
-            return None
+            return
         typed = answer.config.credentials
         has_dropped_login = saved_cluster.needs_secret and not unsaved_cluster(answer.config).needs_secret
         if answer.saved_id and (typed.password or typed.token or has_dropped_login):
             await self._store_secrets(answer.saved_id, typed)
         self._list_saved_clusters()
-        return None
 
     async def _run_dialog(
         self,

@@ -6,6 +6,7 @@ from typing import Final
 
 from PySide6.QtWidgets import QDialog, QWidget
 
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.system.tasks import Tasks
@@ -115,9 +116,10 @@ class HistoryController:
 
     async def _open(self, paths: Sequence[Path]) -> None:
         try:
-            paths = paths or await self._ask_for_files()
-            if paths and (sentence := await self._host.open_recording(*paths)):
-                self._say(sentence)
+            if paths := paths or await self._ask_for_files():
+                await self._host.open_recording(*paths)
+        except RecordingError as error:
+            self._say(str(error))
         finally:
             self._is_opening = False
 

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QSizePolicy,
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
-from helios_desktop.core.config.cluster_config import DemoAccess
+from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
@@ -216,16 +216,18 @@ class DemoPanel(QWidget):
     async def _send_all(
         self, demo: DemoAccess, commands: Sequence[Command], done: Callable[[], object], *, is_strict: bool
     ) -> None:
-        error = None
+        message = ""
         for number, command in enumerate(commands):
-            error = await demo.fault(command)
-            if error is not None and (is_strict or not number):
-                break
-            error = None
+            try:
+                await demo.fault(command)
+            except DemoError as error:
+                if is_strict or not number:
+                    message = str(error)
+                    break
         if demo is self._view.demo:
-            if error is None:
+            if not message:
                 done()
-            show_text(self.error, error or "")
+            show_text(self.error, message)
             self.refresh()
 
     def _copy(self, what: str) -> None:

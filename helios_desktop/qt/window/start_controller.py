@@ -11,6 +11,7 @@ from PySide6.QtCore import QSettings
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, Trash
 from helios_desktop.core.journal.errors import FAILURES, reason_of
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import Tasks
@@ -142,5 +143,7 @@ class StartController:
         except FAILURES as error:
             self._say(f"Cannot open the example: {reason_of(error)}.")
             return
-        if message := await self._host.open_recording(path):
-            self._say(message)
+        try:
+            await self._host.open_recording(path)
+        except RecordingError as error:
+            self._say(str(error))

@@ -23,8 +23,8 @@ from helios_gateway.accounts.accounts import (
     AccountRole,
     LoginFailure,
     Passwords,
+    check_username,
     is_too_long,
-    username_error,
 )
 
 _APPLICATION_ID: Final = 0x48_4C_41_43
@@ -393,7 +393,12 @@ class AccountFile:
             self._enabled = {stored.account.username: stored.account for stored in accounts if not stored.is_disabled}
 
     def _verify(self, username: str, password: str) -> Account | LoginFailure:
-        stored = None if username_error(username) else self._database.find(username)
+        try:
+            check_username(username)
+        except ValueError:
+            stored = None
+        else:
+            stored = self._database.find(username)
         is_correct = self._passwords.is_correct(password, None if stored is None else stored.hash)
         if stored is None or not is_correct:
             return LoginFailure.WRONG

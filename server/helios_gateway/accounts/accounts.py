@@ -18,22 +18,21 @@ MAX_PASSWORD_BYTES: Final = 1024
 MAX_USERNAME_LENGTH: Final = 64
 
 
-def username_error(username: str) -> str:
-    """Return why a username is invalid, as the end of a sentence, or "" if it is valid."""
+def check_username(username: str) -> None:
+    """Raise `ValueError` if a username is invalid."""
     if not 1 <= len(username) <= MAX_USERNAME_LENGTH:
-        return f"a username must have 1 to {MAX_USERNAME_LENGTH} characters, not {len(username)}"
+        raise ValueError(f"a username must have 1 to {MAX_USERNAME_LENGTH} characters, not {len(username)}")
     if not all(character.isprintable() and not character.isspace() for character in username):
-        return "a username cannot contain spaces or control characters"
+        raise ValueError("a username cannot contain spaces or control characters")
     if username.startswith("-"):
-        return "a username cannot begin with '-', because it would look like an option"
-    return "" if unicodedata.is_normalized("NFC", username) else "a username must be in the composed Unicode form (NFC)"
+        raise ValueError("a username cannot begin with '-', because it would look like an option")
+    if not unicodedata.is_normalized("NFC", username):
+        raise ValueError("a username must be in the composed Unicode form (NFC)")
 
 
-def password_error(password: str) -> str:
-    """Return why a new password is invalid, as the end of a sentence, or "" if it is valid."""
-    if MIN_PASSWORD_BYTES <= len(_bytes(password)) <= MAX_PASSWORD_BYTES:
-        return ""
-    return f"a password must have {MIN_PASSWORD_BYTES} to {MAX_PASSWORD_BYTES} bytes"
+def is_valid_password(password: str) -> bool:
+    """Return whether a new password has a length that is allowed."""
+    return MIN_PASSWORD_BYTES <= len(_bytes(password)) <= MAX_PASSWORD_BYTES
 
 
 class Passwords:

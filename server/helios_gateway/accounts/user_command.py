@@ -12,8 +12,16 @@ import click
 
 from helios_desktop.core.system.command_line import Command, Group, collected_output
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError, StoredAccount, default_path
-from helios_gateway.accounts.accounts import MAX_PASSWORD_BYTES, AccountRole, Passwords, password_error, username_error
+from helios_gateway.accounts.accounts import (
+    MAX_PASSWORD_BYTES,
+    MIN_PASSWORD_BYTES,
+    AccountRole,
+    Passwords,
+    check_username,
+    is_valid_password,
+)
 
+_PASSWORD_LENGTH: Final = f"a password must have {MIN_PASSWORD_BYTES} to {MAX_PASSWORD_BYTES} bytes"
 _LINE_END_BYTES: Final = 2
 _PASSWORD_HINT: Final = "to set a password, enter it when asked, or use --password-file FILE"  # noqa: S105 - no password
 _WITH_ARTICLE: Final = {
@@ -47,8 +55,11 @@ class _Command(Command):
 
 
 def _check_username(context: click.Context, _parameter: click.Parameter, name: str) -> str:
-    if not context.resilient_parsing and (problem := username_error(name)):
-        raise click.UsageError(f"invalid username {name[:64]!r}: {problem}")
+    try:
+        if not context.resilient_parsing:
+            check_username(name)
+    except ValueError as error:
+        raise click.UsageError(f"invalid username {name[:64]!r}: {error}") from None
     return name
 
 
@@ -172,8 +183,8 @@ def _opened(path: Path) -> Iterator[AccountDatabase]:
 
 def _new_hash(name: str, password_file: Path | None) -> str:
     password = _enter_password(name) if password_file is None else _read_password(password_file)
-    if problem := password_error(password):
-        raise click.ClickException(f"{problem}; nothing was changed")
+    if not is_valid_password(password):
+        raise click.ClickException(f"{_PASSWORD_LENGTH}; nothing was changed")
     return Passwords().hash(password)
 
 
@@ -183,7 +194,7 @@ def _enter_password(name: str) -> str:
         raise click.ClickException("cannot ask for the password without a terminal: use --password-file FILE")
     try:
         password = getpass.getpass(f"Password for {name}: ")
-        if not password_error(password) and getpass.getpass("Repeat the password: ") != password:
+        if is_valid_password(password) and getpass.getpass("Repeat the password: ") != password:
             raise click.ClickException("the passwords do not match; nothing was changed")
     except (EOFError, KeyboardInterrupt):
         raise click.ClickException("no password entered; nothing was changed") from None
@@ -196,7 +207,7 @@ def _read_password(path: Path) -> str:
         with path.open("rb") as file:
             raw = file.read(MAX_PASSWORD_BYTES + _LINE_END_BYTES + 1)
         if len(raw) > MAX_PASSWORD_BYTES + _LINE_END_BYTES:
-            raise click.ClickException(f"the password file {path} is too long: {password_error(raw.decode('latin-1'))}")
+            raise click.ClickException(f"the password file {path} is too long: {_PASSWORD_LENGTH}")
         text = raw.decode()
     except OSError as error:
         raise click.ClickException(f"cannot read the password file {path}: {error.strerror}") from None

@@ -6,6 +6,7 @@ from typing import Final
 
 import aiohttp
 
+from helios_desktop.core.config.cluster_config import DemoError
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
@@ -24,8 +25,8 @@ class DemoClient:
     password: str = field(repr=False)
     _token: str = field(default="", repr=False)
 
-    async def fault(self, fault: Mapping[str, object]) -> str | None:
-        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Return an error message, None on success."""
+    async def fault(self, fault: Mapping[str, object]) -> None:
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Raises `DemoError`."""
         try:
             async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
                 if not self._token:
@@ -35,12 +36,11 @@ class DemoClient:
                     await self._log_in(http)
                     status, text = await self._post(http, fault)
         except (aiohttp.ClientError, TimeoutError) as error:
-            return f"Demo server unreachable: {str(error) or type(error).__name__}"
-        if status == 200:
-            return None
-        rejection = decode_as(FaultErrorResponse, text)
-        reason = text if isinstance(rejection, Malformed) else rejection.error
-        return f"The demo server rejected the fault: {reason}"
+            raise DemoError(f"Demo server unreachable: {str(error) or type(error).__name__}") from error
+        if status != 200:
+            rejection = decode_as(FaultErrorResponse, text)
+            reason = text if isinstance(rejection, Malformed) else rejection.error
+            raise DemoError(f"The demo server rejected the fault: {reason}")
 
     async def _log_in(self, http: aiohttp.ClientSession) -> None:
         body = encode(LoginRequest(self.username, self.password))

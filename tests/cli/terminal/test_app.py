@@ -87,10 +87,9 @@ class RecordingDemo:
     def __init__(self) -> None:
         self.faults: list[Mapping[str, object]] = []
 
-    async def fault(self, fault: Mapping[str, object]) -> str | None:
+    async def fault(self, fault: Mapping[str, object]) -> None:
         """Accept the fault."""
         self.faults.append(fault)
-        return None
 
 
 async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:

@@ -3,8 +3,9 @@
 import asyncio
 import random
 from collections.abc import Callable
+from contextlib import suppress
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
@@ -38,12 +39,15 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         for _time in range(2):
             async with asyncio.timeout(60):
                 # Its process can stop a little later than its connection.
-                while await demo.fault({"fault": "add", "node": "node4"}) is not None:  # noqa: ASYNC110 - there is no event to wait for
+                while True:
+                    with suppress(DemoError):
+                        await demo.fault({"fault": "add", "node": "node4"})
+                        break
                     await asyncio.sleep(0.01)
             await _until(lambda: _sessions() == [*three, "session node4"])
             await _until(lambda: not monitor.state.nodes["node4"].is_stale)
             epochs.append(monitor.state.observers["node4"].connection.epoch)
-            assert await demo.fault({"fault": "remove", "node": "node4"}) is None
+            await demo.fault({"fault": "remove", "node": "node4"})
             await _until(lambda: _sessions() == three)
         # Otherwise the new process would be compared with the old one, for example with its commit index.
         assert epochs[1] > epochs[0]
@@ -59,6 +63,6 @@ async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads
         async with in_background(monitor.run(), "monitor"):
             await _until(lambda: monitor.state.health.headline == "Healthy")
             assert _sessions() == [f"session {address.name}", "session node2", "session node3"]
-            assert await demo.fault({"fault": "stop", "node": "node1"}) is None
+            await demo.fault({"fault": "stop", "node": "node1"})
             await _until(lambda: monitor.state.health.members["node1"].is_lost)
             await _until(lambda: monitor.state.health.leader in {"node2", "node3"})

@@ -6,6 +6,7 @@ So does reading the recording at any time, in any order.
 import asyncio
 import random
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.search import latest_events
@@ -101,7 +102,8 @@ async def recorded(path: Path) -> RecordedDemo:
         await demo.fault({"fault": "stop", "node": recording.monitor.state.health.leader})
         await recording.until(lambda: recording.has("leader_lost"))
         for _ in range(FAULTS):
-            await demo.fault(random_fault(rng))
+            with suppress(DemoError):  # not every fault is possible at any time
+                await demo.fault(random_fault(rng))
             enough = len(recording.observations) + 8
             await recording.until(partial(lambda count: len(recording.observations) > count, enough))
         watching.cancel()

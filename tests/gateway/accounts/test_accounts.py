@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, nullcontext
 from pathlib import Path
 from typing import Literal
 
@@ -34,8 +34,8 @@ from helios_gateway.accounts.accounts import (
     FixedAccounts,
     LoginFailure,
     Passwords,
-    password_error,
-    username_error,
+    check_username,
+    is_valid_password,
 )
 from tests.systems import posix_files, removes_open_file
 
@@ -116,20 +116,21 @@ async def test_fixed_accounts_check_passwords_and_hide_them_in_repr() -> None:
     ],
 )
 def test_username_has_only_visible_characters(name: str, fault: str) -> None:
-    assert fault in username_error(name)
-    assert bool(username_error(name)) == bool(fault)
+    with pytest.raises(ValueError, match=fault) if fault else nullcontext():
+        check_username(name)
 
 
 @given(st.text(st.characters(categories=["C", "Z"]), min_size=1), st.text(), st.text())
 def test_username_with_invisible_characters_is_invalid(unseen: str, before: str, after: str) -> None:
-    assert username_error(before + unseen + after)
+    with pytest.raises(ValueError, match="a username"):
+        check_username(before + unseen + after)
 
 
 def test_password_length_is_limited_in_bytes() -> None:
-    assert password_error("é" * 4) == ""
-    assert "must have 8 to 1024 bytes" in password_error("x" * 7)
-    assert password_error("x" * MAX_PASSWORD_BYTES) == ""
-    assert "must have 8 to 1024 bytes" in password_error("é" * 513)
+    assert is_valid_password("é" * 4)
+    assert not is_valid_password("x" * 7)
+    assert is_valid_password("x" * MAX_PASSWORD_BYTES)
+    assert not is_valid_password("é" * 513)
 
 
 async def test_password_of_a_stored_account_is_checked(database: AccountDatabase, file: AccountFile) -> None:

@@ -104,7 +104,7 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     window: MainWindow, host: WindowHost, tmp_path: Path, until: Until
 ) -> None:
     write_example(path := tmp_path / "example.helios")
-    await host.show_recording(path)
+    await host.open_recording(path)
     await until(window.panels.title.isVisible)
     press(window, "Esc, Esc, Esc")
     assert (seen(window)[1], window.panels.title.isVisible()) == ("Close recording", False)

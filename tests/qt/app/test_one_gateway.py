@@ -33,7 +33,7 @@ async def server(host: WindowHost) -> AsyncIterator[GuideServer]:
 
 
 async def connect(host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN) -> Monitor:
-    assert await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials)) is None
+    await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials))
     assert host.window.view.live is not None
     return host.window.view.live
 

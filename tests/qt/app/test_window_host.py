@@ -108,7 +108,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
     assert not window.start_page.demo.isVisible()
     assert window.view.source is None
-    assert await starting is None
+    await starting
     assert window.view.health.headline == "Healthy"
     press(window, "Ctrl+W")
     await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
@@ -119,7 +119,7 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
 ) -> None:
     window, incident = host.window, write_example(tmp_path / "slow.helios")
     window.show()
-    await host.show_recording(tmp_path / "slow.helios")
+    await host.open_recording(tmp_path / "slow.helios")
     await until(lambda: window.view.is_past_incident)
     assert window.view.incident == incident
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
@@ -136,7 +136,7 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
     shares: list[float] = []
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda _dialog, done: shares.append(done))
     write_example(path := tmp_path / "slow.helios")
-    await host.show_recording(path, reanalyzes=True)
+    await host.open_recording(path, reanalyzes=True)
     assert (shares[0], shares[-1]) == (0, 1)
     assert isinstance(host.window.view.source, Replay)
 
@@ -148,15 +148,15 @@ async def test_cancelled_opening_is_no_error(
 ) -> None:
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.reject())
     write_example(path := tmp_path / "slow.helios")
-    assert await host.show_recording(path, reanalyzes=reanalyzes) == ""
-    assert host.window.view.source is None
+    await host.open_recording(path, reanalyzes=reanalyzes)
+    assert (host.window.view.source, host.window.panels.banner.text) == (None, "")
 
 
 async def test_logs_open_at_their_worst_incident_without_graphs(
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
     window = host.window
-    assert await host.open_recording(REAL / "stops.tar.xz") is None
+    await host.open_recording(REAL / "stops.tar.xz")
     await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
     assert window.view.story is not None
     assert window.view.story.title == "cp1, cp2 and cp3 were stopped"

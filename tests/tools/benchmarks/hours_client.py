@@ -30,7 +30,7 @@ async def measure(_window: MainWindow, host: WindowHost, hours: float, count: in
     EventLog.__init__.__defaults__ = (KEPT_EVENTS, 0)
     # A series begins with its full size, because those with few samples would grow for days.
     vars(series).update(CAPACITY=KEPT_SAMPLES, _FIRST_CAPACITY=KEPT_SAMPLES)
-    assert await host.start_demo() is None
+    await host.start_demo()
     trim_heap = ctypes.CDLL("libc.so.6").malloc_trim
     begun = time.monotonic()
     samples = []

@@ -76,7 +76,7 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     """Watch until all messages came and are on the disk."""
     watcher = Watcher(window)
     target = ClusterConfig("bench", (Address("http", "127.0.0.1", port),), Credentials(token="bench"))
-    assert await host.connect(target) is None
+    await host.connect(target)
     monitor = window.view.live
     assert isinstance(monitor, Monitor)
     await _until(lambda: _seen(monitor) > 0)
