@@ -142,10 +142,9 @@ async def incidents_of_recording(
 
     rows, checked, warnings = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
     if not rows:
-        for line in ("no incidents",) if checked is None else checked.lines:
-            print_message(
-                err, escaped(line.replace("no incidents", "warnings, but no incidents") if warnings else line)
-            )
+        verdict = "warnings, but no incidents" if warnings else "no incidents"
+        for line in (verdict,) if checked is None else (f"{verdict} {checked.lines[0]}", *checked.lines[1:]):
+            print_message(err, escaped(line))
     lines = _past_lines(rows, out, as_json=options.as_json, colour=colour)
     records = [json_text(_warning_record(warning), out) for warning in warnings if options.as_json]
     write_all(line_stream(out, as_json=options.as_json, colour=colour), [*lines, *records])

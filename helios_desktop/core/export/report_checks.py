@@ -56,7 +56,7 @@ class Checked:
 
     findings:  topics, each with its sentences
     unchecked: sentences about what could not be checked
-    lines:     the same in short, for a terminal
+    lines:     the same in short, for a terminal. The first continues the words “no incidents”
     """
 
     findings: Sequence[tuple[str, str]]
@@ -94,7 +94,7 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     short = unmeasured if any(key in GRAPHS for key in measured) else _UNMEASURED
     gaps = f", with {plural(count, 'gap')}" if (count := len(_gaps_ns(summary))) else ""
     lines = [
-        f"no incidents in {length}{gaps}. {members} {leader} {writes}",
+        f"in {length}{gaps}. {members} {leader} {writes}",
         f"{limits} {short}".strip(),
     ]
     rows = sorted(measured.values(), key=lambda measured: not measured.limit)
@@ -149,8 +149,8 @@ def _members_text(summary: RangeSummary) -> str:
     reporting = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
     wording = SOURCES[summary.end.source].wording
     # Nothing is known about the gaps.
-    template = wording.steady.replace("throughout", "whenever observed") if _gaps_ns(summary) else wording.steady
-    sentences = [template.format(members_text(steady, wording.steady_conjunction))] if steady else []
+    when = "whenever observed" if _gaps_ns(summary) else "throughout"
+    sentences = [wording.steady.format(members_text(steady, wording.steady_conjunction), when=when)] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
         sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly)} took part.")

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.sentences import as_sentence, capitalized
 from helios_desktop.core.sources.registry import SOURCES
 
 _BRIEF_S: Final = 2
@@ -142,7 +142,7 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
         title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]
     elif incident.outage is not None:
         count = len(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
-        title = _capitalised(incident.outage.phrase) + incident.outage.among(count)
+        title = capitalized(incident.outage.phrase) + incident.outage.among(count)
     elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
         title = "Writes were slow"
     elif all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):
@@ -165,10 +165,6 @@ def _resolution(summary: RangeSummary) -> str:
     if any(fault.ending is Ending.EXPIRED for row in summary.incidents for fault in row.incident.faults):
         return ""
     return "It is resolved." if is_one else "All are resolved."
-
-
-def _capitalised(text: str) -> str:
-    return text[:1].upper() + text[1:]
 
 
 def _leader_text(health: ClusterHealth) -> str:

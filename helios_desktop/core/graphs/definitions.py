@@ -224,6 +224,10 @@ def _period_text(state: ClusterState) -> str:
     return amount_text(max(observer.capabilities.status_period_ns for observer in state.observers.values()) / NS, "s")
 
 
+def _stats_in(statistic: str) -> Sequence[str]:
+    return ("p50", "p99") if statistic == _BOTH else (statistic,)
+
+
 def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
     """Return the statistics that these series have for each kind of RPC. The first of each is the default."""
     reports = filter(None, (observer.report.latency for observer in state.observers.values()))
@@ -233,7 +237,7 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         if key.kind in ("peer", "rpc"):
             stats.setdefault(_rpc_of(key), set()).add(key.stat)
     choices = {
-        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats[rpc].issuperset(name.split(" and "))]
+        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats[rpc].issuperset(_stats_in(name))]
         for rpc in sorted(stats, key=lambda rpc: (has_kinds or rpc != ALL_RPCS, rpc))
     }
     for rpc in range_rpcs(keys):
@@ -264,7 +268,7 @@ def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
         LATENCY,
         f"{rpcs[0] if is_rare else 'Latency'} {statistic}",
         LATENCIES,
-        partial(_latency_lines, rpcs, statistic.split(" and ")),
+        partial(_latency_lines, rpcs, _stats_in(statistic)),
         f"{_STATISTICS[statistic]} from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
@@ -308,7 +312,7 @@ def _latency_lines(
     peers = [key for key in found if key.kind == "peer"]
     return [
         GraphLine(
-            (key.name if peers else "followers") + f" {key.stat}" * (len(stats) > 1),
+            (key.name if peers else "followers") + (f" {key.stat}" if len(stats) > 1 else ""),
             key,
             is_member=bool(peers),
             is_faint=key.stat != stats[-1],

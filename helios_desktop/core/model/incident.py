@@ -133,19 +133,23 @@ class Outage(Struct, frozen=True, gc=False):
         return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
 
     @property
-    def phrase(self) -> str:
-        """What it meant for writes, such as `writes were stopped for 0.9 to 2.1 s`."""
+    def effect(self) -> str:
+        """What it meant for writes, such as `writes were stopped`."""
         if not self.is_proved:
-            return f"the observed members could not write{self.for_text}"
+            return "the observed members could not write"
         if self.ended_ns is None:
-            return f"writes {'have been' if self.for_text else 'are'} {self.verb}{self.for_text}"
-        what = f"were {self.verb}" if self.shortest_ns else "may have paused"
-        return f"writes {what}{self.for_text}"
+            return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
+        return f"writes were {self.verb}" if self.shortest_ns else "writes may have paused"
 
     @property
-    def leaderless_phrase(self) -> str:
+    def phrase(self) -> str:
+        """`effect` with the duration, such as `writes were stopped for 0.9 to 2.1 s`."""
+        return self.effect + self.for_text
+
+    @property
+    def leaderless_effect(self) -> str:
         """What logs prove of it. Writes can have been stopped for longer, while there was a leader."""
-        return f"{'there was' if self.is_proved else 'the observed members had'} no leader{self.for_text}"
+        return f"{'there was' if self.is_proved else 'the observed members had'} no leader"
 
 
 class Ending(StrEnum):
@@ -506,8 +510,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         if not (self.is_logged and outage.is_leaderless):
             return what, outage.phrase + among
         if all(fault.cause in {"no_leader", "no_quorum_logged"} for fault in self.faults):
-            return "; ".join(filter(None, (outage.leaderless_phrase + among, self.main.detail))), ""
-        return what, outage.leaderless_phrase + among
+            return "; ".join(filter(None, (outage.leaderless_effect + outage.for_text + among, self.main.detail))), ""
+        return what, outage.leaderless_effect + outage.for_text + among
 
     def record(self) -> dict[str, object]:
         """Return the JSON object."""

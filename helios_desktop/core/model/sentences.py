@@ -9,9 +9,14 @@ _MAX_NAMES: Final = 4
 _MAX_DIGITS: Final = 20
 
 
+def capitalized(phrase: str, *names: str) -> str:
+    """Return a phrase with a capital first letter, unless it begins with one of the names."""
+    return phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]
+
+
 def as_sentence(phrase: str, *names: str) -> str:
-    """Return a phrase as a sentence. A name at its beginning keeps its first letter."""
-    return (phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]) + "."
+    """Return a phrase `capitalized`, and with a full stop."""
+    return f"{capitalized(phrase, *names)}."
 
 
 @lru_cache(maxsize=1_024)

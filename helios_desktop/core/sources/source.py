@@ -199,7 +199,7 @@ class Wording:
     no_past: str = "No access to logs. For a recorder's history, use “helios-desktop fetch”."
     no_writes: str = "No write was seen, so it is unknown whether writes worked."
     origin: str = ""
-    steady: str = "{} took part throughout."
+    steady: str = "{} took part {when}."
     steady_conjunction: str = "and"
 
 

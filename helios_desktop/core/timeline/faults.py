@@ -93,11 +93,11 @@ def _is_during(fault: Fault, outage: Outage) -> bool:
 def _outage_row(key: str, outage: Outage, known: IncidentRow, faults: Sequence[Fault]) -> Row:
     is_lasting, is_certain = known.is_open and outage.ended_ns is None, outage.is_certain
     if known.incident.is_logged and outage.is_leaderless:
-        what = outage.leaderless_phrase.removesuffix(outage.for_text)
+        what = outage.leaderless_effect
     elif outage.is_proved and outage.ended_ns is None:
         what = f"writes {'are' if is_lasting else 'were'} {outage.verb}"
     else:
-        what = outage.phrase.removesuffix(outage.for_text)
+        what = outage.effect
     during = [fault for fault in faults if _can_explain(fault) and _is_during(fault, outage)]
     causes = [fault for fault in during if not _is_effect(fault)] or during
     why = _why(outage, known.incident, causes, is_lasting=is_lasting)

@@ -6,11 +6,13 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.change_text import change_sentence
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.change_text import change_sentence, was_leader_already
+from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
+from helios_desktop.core.model.messages import StateChange
+from helios_desktop.core.model.report import Role, role_of
 
 
 class RowKind(StrEnum):
@@ -61,6 +63,7 @@ class Row(Struct, frozen=True, kw_only=True):
     duration:    `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if it has none
     duration_ns: how long it lasted at least; None for a moment
     is_by_then:  it was not observed when it happened, and is only known to have happened by `at_ns`
+    is_new_leader: its node became leader
     event:       the number of the event that it stands for; observer: the server that reported that
     incident:    that of its `fault` or its `outage`
     """
@@ -77,6 +80,7 @@ class Row(Struct, frozen=True, kw_only=True):
     duration_ns: int | None = None
     is_lasting: bool = False
     is_by_then: bool = False
+    is_new_leader: bool = False
     event: int | None = None
     observer: str = ""
     incident: Incident | None = None
@@ -151,6 +155,12 @@ def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
     return _KINDS.get(event_type, RowKind.OTHER)
 
 
+def _is_new_leader(event: Event) -> bool:
+    if isinstance(event.body, StateChange):
+        return role_of(event.body.new_state) is Role.LEADER
+    return isinstance(event.body, LeaderChange) and not was_leader_already(event)
+
+
 def event_row(number: int, event: Event) -> Row:
     """Return the row of an event by itself."""
     subject, rest = change_sentence(event)
@@ -164,6 +174,7 @@ def event_row(number: int, event: Event) -> Row:
         subject=subject,
         rest=rest,
         is_by_then=event.follows_gap,
+        is_new_leader=_is_new_leader(event),
         event=number,
         observer=event.observer,
     )

@@ -116,7 +116,7 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
 def _symbol(row: Row) -> str:
     if row.fault is not None and row.incident is not None:
         return fault_symbol(row.fault, row.incident)
-    if row.kind is RowKind.ELECTIONS and "became leader" in row.subject:
+    if row.kind is RowKind.ELECTIONS and row.is_new_leader:
         return "star"
     return _SYMBOLS.get(row.type, "dot" if row.severity < Severity.WARNING else "warning")
 

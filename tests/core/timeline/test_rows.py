@@ -54,6 +54,7 @@ def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -
             "n1 became leader, term 3 (by this time)",
             "Packets were probably lost on n2. 6 s",
         ]
+        assert [row.nodes for row in rows_of(timeline, Query(frozenset())) if row.is_new_leader] == [("n1",)]
         (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
         assert outage.incident is not None
         assert outage.incident.sentence.startswith("Writes were stopped for 16.9")

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import Zone, age_text, length_text, minute_text, time_text
+from helios_desktop.core.model.formatting import Zone, age_text, day_text, length_text, time_text
 from helios_desktop.core.model.incident import (
     ELECTED_CLUE,
     KEPT_RUNNING_CLUE,
@@ -29,7 +29,7 @@ from helios_desktop.core.model.incident import (
     nodes_of,
 )
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
-from helios_desktop.core.model.sentences import as_sentence, members_text, plural, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 MIN_RANGE_NS: Final = 60 * NS
@@ -161,7 +161,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     has_duration = has_end and len(parts) <= 1 and not (is_outage or incident.is_countdown)
     return IncidentStory(
         incident=incident,
-        title=_capitalized(title, incident),
+        title=capitalized(title, *incident.nodes),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
         period=("Since " if is_lasting and has_end else "")
         + _period(incident, over_ns if has_end else None, zone)
@@ -177,10 +177,6 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
         zone=zone,
     )
-
-
-def _capitalized(text: str, incident: Incident) -> str:
-    return as_sentence(text, *incident.nodes).removesuffix(".")
 
 
 def _words(part: Part) -> dict[str, str]:
@@ -207,14 +203,11 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
 
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
-    def day(at_ns: int) -> str:
-        return minute_text(at_ns, zone, with_day=True).rpartition(" ")[0]
-
-    since_ns = incident.since_ns
+    since_ns, day = incident.since_ns, day_text(incident.since_ns, zone)
     if over_ns is None or over_ns // NS == since_ns // NS:
-        return f"{day(since_ns)}, {time_text(since_ns, zone, with_zone=True)}."
-    end_day = "" if day(over_ns) == day(since_ns) else f"{day(over_ns)}, "
-    return f"{day(since_ns)}, {time_text(since_ns, zone)} to {end_day}{time_text(over_ns, zone, with_zone=True)}."
+        return f"{day}, {time_text(since_ns, zone, with_zone=True)}."
+    end_day = "" if day_text(over_ns, zone) == day else f"{day_text(over_ns, zone)}, "
+    return f"{day}, {time_text(since_ns, zone)} to {end_day}{time_text(over_ns, zone, with_zone=True)}."
 
 
 def _status(incident: Incident, *, is_open: bool) -> str:
@@ -320,7 +313,7 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
     first, last, rule = part[0], max(part, key=lambda fault: fault.until_ns or 0), RULES[part[0].cause]
 
     def mark(at_ns: int, template: str, more: str = "") -> TimelineMark:
-        return TimelineMark(at_ns, _capitalized(template.format_map(_words(part)), incident), more)
+        return TimelineMark(at_ns, capitalized(template.format_map(_words(part)), *incident.nodes), more)
 
     if first.is_past and first.node:
         yield mark(first.since_ns, "{nodes} {was} last seen working")
@@ -343,7 +336,7 @@ def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...
         marks = list(_fault_marks(incident, events[0], seen))
     else:
         marks = [
-            TimelineMark(event[0].since_ns, _capitalized(phrase(event, is_timed=True), incident))
+            TimelineMark(event[0].since_ns, capitalized(phrase(event, is_timed=True), *incident.nodes))
             for event in (events if len(events) < MAX_MARKS else parts)
         ]
     marks += {

@@ -19,7 +19,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
 from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
-from helios_desktop.core.model.sentences import as_sentence, members_text, sorted_names
+from helios_desktop.core.model.sentences import capitalized, members_text, sorted_names
 
 HEALTH: Final = "health"
 """The topic of all incidents that are not about a standing condition."""
@@ -302,15 +302,17 @@ class Rule:
     def _with_headline(self, found: Finding) -> Finding:
         phrase = self.phrase(found.nodes, found.detail, is_probable=found.is_probable, is_over=False)
         label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
-        return replace(found, headline=as_sentence(phrase, *found.nodes).removesuffix("."), label=label)
+        return replace(found, headline=capitalized(phrase, *found.nodes), label=label)
 
     def phrase(self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str = "") -> str:
         """Return `active` or `resolved` for these members. A `duration` begins with a space."""
         words = sentence_words(
             nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable
         )
-        text = (self.resolved if is_over else self.active).format_map(words | {"duration": duration})
-        return text.removesuffix(" ()")  # nothing was measured
+        template = self.resolved if is_over else self.active
+        if not words["detail"]:  # nothing was measured
+            template = template.removesuffix(" ({detail})")
+        return template.format_map(words | {"duration": duration})
 
 
 def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
