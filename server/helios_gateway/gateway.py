@@ -6,11 +6,11 @@ import logging
 import secrets
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Final, cast
+from typing import Any, Final, cast
 from urllib.parse import quote
 
 from aiohttp import hdrs, web
@@ -223,6 +223,25 @@ class GatewayOptions:
     now_ns: Callable[[], int] = time.time_ns
 
 
+class SourceError(Exception):
+    """A configured cluster cannot be served. The text is a message for the user."""
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """The clusters to serve, by name, and what comes with them.
+
+    health:    replaces the gateway's own checks
+    tasks:     run while the gateway serves. If one ends, the service stops
+    on_reload: called on SIGHUP
+    """
+
+    clusters: Mapping[str, ClusterBackend]
+    health: GatewayHealth | None = None
+    tasks: Sequence[Callable[[], Coroutine[Any, Any, None]]] = ()
+    on_reload: Callable[[], None] = lambda: None
+
+
 class Gateway:
     """Serves clusters while the context manager `serving` is active.
 
@@ -232,7 +251,9 @@ class Gateway:
     failed:  set when a task has failed; the error is logged, and all sockets are closed
     """
 
-    def __init__(self, clusters: Mapping[str, ClusterBackend], options: GatewayOptions) -> None:
+    def __init__(
+        self, clusters: Mapping[str, ClusterBackend], options: GatewayOptions, health: GatewayHealth | None = None
+    ) -> None:
         """`clusters` maps names to clusters. Each name is a path prefix; the first cluster is the default one."""
         now_ns = options.now_ns
         self.clusters = clusters
@@ -262,7 +283,7 @@ class Gateway:
             if isinstance(self.cluster, SimulatedCluster)
             else None
         )
-        self.health = GatewayHealth(clusters)
+        self.health = health or GatewayHealth(clusters)
         self._health_routes = HealthRoutes(self.health, self._auth, self.access, self.metrics, self._gauges)
         self._members_changed = asyncio.Event()
         self._nodes_without_port: set[str] = set()
@@ -316,7 +337,7 @@ class Gateway:
     async def _open_ports(self) -> None:
         if self._options.node is not None:
             # The main node of a simulated cluster stays the same.
-            node = self._options.node or ("" if self.cluster.observations_protocol else self.cluster.main_node())
+            node = self._options.node or (self.cluster.main_node() if self.cluster.is_simulated else "")
             await self._port(node, self._options.port).open()
             return
         for node in self.cluster.members():
@@ -392,7 +413,6 @@ class Gateway:
                 label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items() if hub.cluster.is_simulated
             },
             is_ready=self.health.is_ready(),
-            clusters=self.health.readiness(),
         )
 
     def _on_task_failed(self, error: BaseException) -> None:

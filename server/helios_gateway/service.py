@@ -6,14 +6,13 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.process import send_datagram, tune
 from helios_desktop.core.system.tasks import run_until_first_end
@@ -27,15 +26,9 @@ from helios_gateway.admission.metrics_token import MetricsTokenError, read_metri
 from helios_gateway.config.checks import ANY_ADDRESS, check_config, check_exposure
 from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.config.schema import Config, ServerSettings
-from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.overload import Overload
-from helios_gateway.recorder.heartbeat import send_heartbeats
-from helios_gateway.recorder.isolation import isolate_blocking_calls
-from helios_gateway.recorder.observed_cluster import (
-    heartbeat_url,
-    reload_alert_settings,
-)
-from helios_gateway.recorder.opening import SourceError, open_clusters
+from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload
+from helios_gateway.overview import simulate
+from helios_gateway.plugins import PLUGINS
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
@@ -92,7 +85,7 @@ class GatewayService:
 
     SIGTERM and SIGINT wait for clients to disconnect; a second signal stops immediately. SIGHUP reloads the
     configuration and the certificate, and calls `on_reload`. `read_config` returns the current, checked configuration,
-    or raises `ConfigError`.
+    or raises `ConfigError`. `tasks` run while the gateway serves.
     """
 
     def __init__(
@@ -104,6 +97,7 @@ class GatewayService:
         certificates: Certificates | None,
         notifier: SystemdNotifier,
         on_reload: Callable[[], None] = lambda: None,
+        tasks: Sequence[Callable[[], Coroutine[Any, Any, None]]] = (),
     ) -> None:
         self._gateway = gateway
         self._config = config
@@ -111,6 +105,7 @@ class GatewayService:
         self._certificates = certificates
         self._notifier = notifier
         self._on_reload = on_reload
+        self._tasks = tasks
         self._stop = asyncio.Event()
         self._stop_now = asyncio.Event()
 
@@ -175,9 +170,7 @@ class GatewayService:
 
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
         yield self._report_status()
-        yield send_heartbeats(lambda: heartbeat_url(self._gateway.clusters.values()), self._gateway.health.is_ready)
-        if self._gateway.health.readiness():  # a simulation has no members to poll
-            yield self._gateway.health.overload.run()
+        yield from (run() for run in self._tasks)
         if self._certificates is not None:
             yield self._certificates.watch()
         if self._notifier.watchdog_s is not None:
@@ -274,27 +267,24 @@ async def _serve(
     secrets: Mapping[str, str],
     access: SourceOptions,
 ) -> bool:
-    isolate_blocking_calls(asyncio.get_running_loop())
-    overload = Overload()
-    address = f"{config.server.host}:{config.server.port}"
-    clusters = await open_clusters(config.cluster, secrets, access, address=address, throttle=overload.throttle)
+    workload = await _open_workload(config, secrets, access)
     certificates = _certificates(config)
-    gateway = Gateway(clusters, _options(config, accounts, certificates))
-    gateway.health.overload = overload
+    gateway = Gateway(workload.clusters, _options(config, accounts, certificates), workload.health)
     service = GatewayService(
         gateway,
         config,
         read_config=read_config,
         certificates=certificates,
         notifier=SystemdNotifier(os.environ),
-        on_reload=lambda: reload_alert_settings(clusters.values(), SettingsFile()),
+        on_reload=workload.on_reload,
+        tasks=workload.tasks,
     )
 
     def announce() -> None:
         if accounts.is_demo():
             demo = "the demo accounts admin/admin123 (admin) and viewer/viewer123"
             _print_status(config, f"no accounts are configured: serving {demo} on loopback")
-        for cluster in clusters.values():
+        for cluster in workload.clusters.values():
             _print_status(config, cluster.description)
         for node, port in gateway.ports.items():
             url = _public_url(port, config.server)
@@ -304,6 +294,15 @@ async def _serve(
             _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url} --user {user}")
 
     return await service.run(announce)
+
+
+async def _open_workload(config: Config, secrets: Mapping[str, str], access: SourceOptions) -> Workload:
+    for plugin in PLUGINS:
+        if workload := await plugin(config, secrets, access):
+            return workload
+    if config.cluster.sources:
+        raise SourceError("this build cannot watch real clusters: leave out --cluster to serve the simulation")
+    return Workload({"": simulate(config.cluster)})
 
 
 def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certificates | None) -> GatewayOptions:

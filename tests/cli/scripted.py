@@ -77,7 +77,7 @@ class ScriptedMonitor(Monitor):
     async def run(self) -> None:
         """Receive the script."""
         for observation in self._script:
-            self._apply(observation)
+            self.apply(observation)
             await asyncio.sleep(0)
         self.has_played.set()
         await asyncio.Event().wait()

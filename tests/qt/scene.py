@@ -91,7 +91,7 @@ class Story:
 
     def see(self, observation: Observation) -> None:
         """Take in one observation."""
-        self.monitor._apply(observation)  # as a session does
+        self.monitor.apply(observation)  # as a session does
 
     def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, **more: Any) -> None:
         """Let an observer's connection enter a phase."""

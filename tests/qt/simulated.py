@@ -76,11 +76,11 @@ class SimulatedStory:
 
     def _see(self, notice: Notice) -> None:
         match notice:
-            case NodeEvent(node, StateChange() as body):
+            case NodeEvent(str(node), StateChange() as body):
                 self._frame(node, "state_change", body)
-            case NodeEvent(node, PeerChange() as body):
+            case NodeEvent(str(node), PeerChange() as body):
                 self._frame(node, "peer_change", body)
-            case NodeEvent(node, Snapshot() as body):
+            case NodeEvent(str(node), Snapshot() as body):
                 self._frame(node, "snapshot", body)
             case NodeStopped(node) | NodeStarted(node):
                 self._status(node)

@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.observation import Kind, Observation, connection_change, connection_observation
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.system.portable import elapsed_ns
 
@@ -60,3 +61,30 @@ def _shifted(value: Any, by_ns: int, *, is_time: bool = False) -> Any:
 def _field(name: str, value: Any, by_ns: int) -> Any:
     is_time = name.endswith("_ns") and name not in DURATIONS
     return _shifted(value, -by_ns if name == _OFFSET else by_ns, is_time=is_time)
+
+
+class Clock:
+    """This machine's time, derived from a clock that is never set, so that it jumps only when a monitor decides so.
+
+    shift_ns:    what is added to the steady clock
+    min_time_ns: no observation gets an earlier time, since time never goes back within a run
+    """
+
+    def __init__(self, steady_ns: Callable[[], int], wall_ns: Callable[[], int]) -> None:
+        self.steady_ns = steady_ns
+        self.wall_ns = wall_ns
+        self.shift_ns = self.min_time_ns = 0
+
+    def now_ns(self) -> int:
+        """Return the time by this machine's clock, as of the last tick."""
+        return self.steady_ns() + self.shift_ns
+
+    def convert(self, observation: Observation) -> Observation:
+        """Convert the times of an observation from the steady clock to this machine's clock."""
+        if not self.shift_ns:
+            return observation
+        at_ns = max(observation.received_ns + self.shift_ns, self.min_time_ns)
+        if observation.kind is Kind.CONNECTION:
+            change = shifted(connection_change(observation), self.shift_ns)
+            return connection_observation(observation.observer, observation.epoch, at_ns, change)
+        return replace(observation, received_ns=at_ns)

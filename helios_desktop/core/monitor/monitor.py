@@ -3,16 +3,13 @@
 The path of an observation:
 
 1. A `SourceSession` per server (`MemberSessions`) observes messages, REST responses and changes of its connection.
-2. `Monitor` collects what arrives in one turn of the event loop.
+2. The `Feed` decides what is applied: these observations, or those that a gateway passes on (`feeds.py`).
 3. `ClusterProjection` folds it into the state, the event log and the series.
 4. `LiveRecorder` records it.
 5. `Monitor` passes it to its listeners, such as the window.
 
 Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
 monitors, and nothing here depends on the user interface.
-
-A gateway that watches a real cluster passes on its own observations (`relay.py`). Then the monitor continues from the
-gateway's checkpoint, and folds these observations as if it had made them itself.
 """
 
 import asyncio
@@ -20,17 +17,12 @@ import dataclasses
 import logging
 import random
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from msgspec.structs import replace
-
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
-from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
-from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -43,9 +35,6 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import (
     MAX_SLOWDOWN,
-    RECEIVING,
-    Cause,
-    ClockChange,
     ConnectionChange,
     Kind,
     Observation,
@@ -56,8 +45,9 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.clock import Clock
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
+from helios_desktop.core.monitor.feeds import DirectFeed, Feed, RelayedFeed
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.member_sessions import MemberSessions
 from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
@@ -73,13 +63,8 @@ TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
-MAX_BATCH: Final = 64
-"""Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
 _PAST_SLICE: Final = 24
 """So many observations of the past take about as long as the window shows one picture."""
-CLOCK_JUMP_NS: Final = 2 * NS
-"""A smaller correction of the clock needs no event and no new run of the recording."""
-_CLOCK_NOISE_NS: Final = NS // 10
 HISTORY_NS: Final = 86_400 * NS
 """How far back to fetch what a gateway has recorded."""
 RECENT_NS: Final = 900 * NS
@@ -104,6 +89,7 @@ class Monitor:
 
     config: how to connect, with the current topics. A gateway that relays can add the name and label of its cluster
     pace:   how often its sessions poll
+    feed:   where its observations come from. The feeds replace each other
     """
 
     def __init__(
@@ -129,11 +115,8 @@ class Monitor:
         """
         self.config = config
         self.pace = Pace(config.slowdown, rng.random())
-        self._steady_ns = now_ns
-        self._wall_ns = wall_ns or now_ns
-        self._clock_shift_ns = 0
-        self._min_time_ns = 0
-        """No observation gets an earlier time, since time never goes back within a run."""
+        self.clock = Clock(now_ns, wall_ns or now_ns)
+        self.feed: Feed = DirectFeed(self)
         events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
         self._projection = (
             blank_projection(now_ns() if config.past is None else config.past.since_ns, max_events=events)
@@ -155,16 +138,10 @@ class Monitor:
         )
         self._group: asyncio.TaskGroup | None = None
         self._failing: asyncio.Task[None] | None = None
-        self._is_relayed = False
-        """Whether a gateway passes on its observations, ticks included."""
-        self._is_cut_off = False
-        """Whether the connection to such a gateway is lost. What happens here meanwhile is not recorded."""
-        self._held_checkpoint: Checkpoint | None = None
         self._history_fetcher = fetch_history
         self._fetching: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
         """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
-        self._pending: list[Observation] = []
         # A tuple that is replaced, because a listener may be removed while all are called.
         self._listeners: tuple[Listener, ...] = ()
         self._jump_listeners: list[Callable[[], None]] = []
@@ -174,7 +151,7 @@ class Monitor:
 
     def now_ns(self) -> int:
         """Return the time by this machine's clock, as of the last tick."""
-        return self._steady_ns() + self._clock_shift_ns
+        return self.clock.now_ns()
 
     @property
     def state(self) -> ClusterState:
@@ -230,23 +207,21 @@ class Monitor:
         async with asyncio.TaskGroup() as group:
             self._group = group
             # The past can be from another machine, whose clock may be ahead.
-            self._clock_shift_ns += max(0, self.state.now_ns - self.now_ns())
+            self.clock.shift_ns += max(0, self.state.now_ns - self.now_ns())
             try:
                 if self._known is not None:
                     group.create_task(self._known.keep_saved(), name="known members")
-                if not self._is_cut_off:
+                if not self.feed.is_cut_off:
                     self._sessions.start(group)
                 while True:
-                    await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
+                    await asyncio.sleep(_until_tick_s(self.clock.steady_ns() - self._phase_ns))
                     self._sessions.retry_missing()
                     if self.config.is_unattended:
                         self._sessions.retry_rejected()
-                    if self._is_relayed and not self._is_cut_off:
+                    if not self.feed.prepare_tick():
                         continue
-                    if not self._is_relayed:
-                        self._check_clock()
                     reload_time_zone()  # for the terminal view, printed events and quiet hours
-                    self._on_observation(tick(self._steady_ns()))
+                    self._on_observation(tick(self.clock.steady_ns()))
                     self._sessions.poll(self.now_ns())
                     self._follow_throttle()
             finally:
@@ -258,7 +233,7 @@ class Monitor:
         if (throttle := self.config.throttle) is None:
             return
         # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
-        self.pace.follow(throttle.level, self._steady_ns(), is_calm=not self.state.open_incidents)
+        self.pace.follow(throttle.level, self.clock.steady_ns(), is_calm=not self.state.open_incidents)
         if self._journal is not None:
             self._journal.recorder.set_overloaded(is_overloaded=throttle.level > 0)
 
@@ -286,7 +261,7 @@ class Monitor:
     @property
     def is_relayed(self) -> bool:
         """Whether another process observes the cluster and passes on everything, so that `subscribe` has no effect."""
-        return self._is_relayed
+        return isinstance(self.feed, RelayedFeed)
 
     @property
     def topics(self) -> frozenset[Topic]:
@@ -336,31 +311,29 @@ class Monitor:
     # Observations
 
     def _on_observation(self, observation: Observation) -> None:
-        """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
+        """Give an observation of this process, with its time by the steady clock, to the feed."""
         if observation.kind is Kind.CONNECTION:
             self._sessions.on_connection(observation)
             if observation.observer in self._continued and connection_change(observation).phase in _CONNECTING:
                 return
             self._continued.discard(observation.observer)
-        if self._clock_shift_ns:
-            observation = self._with_wall_time(observation)
-        if self._is_relayed and observation.kind is not Kind.TICK:
-            self._on_relay_session(observation)
-            return
-        pending = self._pending
-        pending.append(observation)
-        if observation.kind is not Kind.FRAME or len(pending) >= MAX_BATCH:
-            self._apply()
-        elif len(pending) == 1:
-            asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
+        self.feed.on_observation(self.clock.convert(observation))
 
-    def _flush_at_end_of_turn(self) -> None:
-        try:
-            self._apply()
-        except Exception as error:  # noqa: BLE001 - `run` raises it
-            self._fail(error)
+    def _on_relayed(self, text: str) -> None:
+        message = read_relayed(text)
+        if isinstance(message, NamedCheckpoint):
+            self.config = message.applied_to(self.config)
+            # If a simulation was served at this address before, its members are gone.
+            for member in self._sessions.by_name.keys() - {self.config.address.name}:
+                self._sessions.stop(member)
+        self.feed.on_relayed(message)
 
-    def _fail(self, error: Exception) -> None:
+    def cut_off(self, name: str, change: ConnectionChange) -> None:
+        """Show that nothing is known at present, because of what happened to `name`. `run` then only ticks."""
+        self.feed = RelayedFeed(self)
+        self.feed.on_observation(connection_observation(name, 0, self.now_ns(), change))
+
+    def fail(self, error: Exception) -> None:
         """Let `run` raise an error that is not one of a single session: observations were lost."""
         if self._group is None:
             raise error
@@ -378,9 +351,8 @@ class Monitor:
                     raise
         return applied
 
-    def _apply(self, *further: Observation) -> None:
-        """Apply the observations that are pending, and then `further` ones."""
-        observations, self._pending = (*self._pending, *further), []
+    def apply(self, *observations: Observation) -> None:
+        """Fold and record observations, and pass them to the listeners."""
         if not observations:
             return
         projection = self._projection
@@ -388,13 +360,13 @@ class Monitor:
         applied = self._fold(observations)
         self._sessions.spend(applied)
         try:
-            if self._journal is not None and not self._is_cut_off:
+            if self._journal is not None and not self.feed.is_cut_off:
                 self._journal.record(applied)
             for listener in self._listeners:
                 for recorded in applied:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
-            self._fail(error)
+            self.fail(error)
         for recorded in applied:
             for event in recorded.events:
                 if event.type == "node_reachable":
@@ -413,66 +385,21 @@ class Monitor:
             since_ns = min(since_ns, self._journal.checkpoint_ns)
         self.series.drop_before(since_ns / NS)
 
-    # A gateway that passes on its observations
+    # Another state
 
-    def _on_relayed(self, text: str) -> None:
-        message = read_relayed(text)
-        if isinstance(message, NamedCheckpoint):
-            self.config = message.applied_to(self.config)
-            # If a simulation was served at this address before, its members are gone.
-            for member in self._sessions.by_name.keys() - {self.config.address.name}:
-                self._sessions.stop(member)
-        if self._is_cut_off and isinstance(message, Checkpoint):
-            # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
-            self._held_checkpoint = message
-        elif message:
-            held, self._held_checkpoint = self._held_checkpoint, None
-            if held is not None:
-                self.apply_relayed(held)
-            self.apply_relayed(message)
-
-    def apply_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Apply what another process has observed. It begins with a checkpoint, also after `cut_off`."""
-        if isinstance(message, Checkpoint):
-            if self._continue_from(message):
-                self._is_relayed, self._is_cut_off = True, False
-        elif message and self._is_relayed and not self._is_cut_off:
-            self._apply(*message)
-            # All ages are relative to the gateway's clock, if it differs.
-            by_ns = self.state.now_ns - self.now_ns()
-            if abs(by_ns) > CLOCK_JUMP_NS:
-                self._clock_shift_ns += by_ns
-            if self._unfetched_ns:
-                self._start_fetching()
-
-    def _continue_from(self, checkpoint: Checkpoint) -> bool:
-        """Adopt the state of another process. Return False if it is invalid."""
-        try:
-            if checkpoint.fold == FOLD_VERSION:
-                state, series = restore_checked(checkpoint.state, FOLD_VERSION), restore_series((checkpoint.samples,))
-            else:
-                state, series = restore_foreign(checkpoint.state), SeriesStore()
-                with suppress(SamplesError):  # if their format has changed, the graphs begin now
-                    series = restore_series((checkpoint.samples,))
-        except (CheckpointError, SamplesError) as error:
-            _log.error("the recorder's checkpoint is invalid: %s", error)
-            return False
-        self._apply()
+    def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
+        """Adopt the state of a gateway, and leave room in the journal for what it has recorded before."""
         if self._history_fetcher is None:
-            self._replace_projection(state, series, self.state.now_ns)
+            self.replace_projection(state, series, self.state.now_ns)
         else:
             self._unfetched_ns = state.now_ns
-            self._replace_projection(state, series, self.state.now_ns, state.now_ns - HISTORY_NS)
+            self.replace_projection(state, series, self.state.now_ns, state.now_ns - HISTORY_NS)
         self._projection.is_restored = True
-        return True
 
-    def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Show that nothing is known at present, because of what happened to `name`. `run` then only ticks."""
-        self._is_relayed = True
-        self._on_relay_session(connection_observation(name, 0, self.now_ns(), change))
-
-    def _start_fetching(self) -> None:
-        """Fetch what the gateway has recorded, as soon as the journal has the run that follows it."""
+    def fetch_missing_history(self) -> None:
+        """Fetch what the gateway has recorded, once, as soon as the journal has the run that follows it."""
+        if not self._unfetched_ns:
+            return
         recording, is_busy = self.recording, self._fetching is not None and not self._fetching.done()
         is_written = recording is not None and recording.started_ns == self._unfetched_ns
         if is_written and not is_busy and self._group is not None:
@@ -489,23 +416,7 @@ class Monitor:
         except (CallError, RecordingError, *FAILURES) as error:
             _log.warning("the recorder's history was not fetched: %s", error)
 
-    def _on_relay_session(self, observation: Observation) -> None:
-        """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""
-        if observation.kind is Kind.FRAME:
-            # The gateway no longer relays: it sends the messages of one node.
-            self._is_relayed = self._is_cut_off = False
-            self._replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), self.state.now_ns)
-            self._on_observation(observation)
-        elif observation.kind is Kind.CONNECTION and (change := connection_change(observation)).phase not in RECEIVING:
-            self._is_cut_off = True
-            if change.cause is Cause.REFUSED:
-                # This gateway is down. From a member's own address, it would mean that the member has stopped.
-                change = replace(change, cause=Cause.UNREACHABLE)
-            names = self.state.observers or (observation.observer,)
-            epoch, at_ns = observation.epoch, observation.received_ns
-            self._apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
-
-    def _replace_projection(
+    def replace_projection(
         self,
         state: ClusterState,
         series: SeriesStore,
@@ -529,33 +440,6 @@ class Monitor:
     def _notify_of_jump(self) -> None:
         for listener in tuple(self._jump_listeners):
             listener()
-
-    # This machine's clock
-
-    def _with_wall_time(self, observation: Observation) -> Observation:
-        """Convert the times of an observation from the steady clock to this machine's clock."""
-        at_ns = max(observation.received_ns + self._clock_shift_ns, self._min_time_ns)
-        if observation.kind is Kind.CONNECTION:
-            change = shifted(connection_change(observation), self._clock_shift_ns)
-            return connection_observation(observation.observer, observation.epoch, at_ns, change)
-        return replace(observation, received_ns=at_ns)
-
-    def _check_clock(self) -> None:
-        """Adopt a correction of this machine's clock. Sleep is not one: the steady clock counts it too."""
-        now_ns = self.now_ns()
-        by_ns = self._wall_ns() - now_ns
-        if abs(by_ns) < _CLOCK_NOISE_NS:
-            return
-        self._apply()
-        self._clock_shift_ns += by_ns
-        if abs(by_ns) < CLOCK_JUMP_NS:
-            self._min_time_ns = self.state.now_ns
-            return
-        _log.warning("this machine's clock was set by %.1f s", by_ns / NS)
-        self._min_time_ns = 0
-        self.series.shift(by_ns / NS)
-        self._replace_projection(shifted(self.state, by_ns), self.series, now_ns)
-        self._apply(tick(self.now_ns(), ClockChange(by_ns)))
 
     # Recording
 

@@ -2,8 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Container, Mapping
-from functools import partial
+from collections.abc import Callable, Container, Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from aiohttp import hdrs, web
@@ -11,12 +10,12 @@ from aiohttp import hdrs, web
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
-from helios_gateway.backend import ClusterBackend, Notice, Watching
+from helios_gateway.backend import ClusterBackend
 from helios_gateway.metrics.counters import Gauges, Metrics
-from helios_gateway.overload import OVERLOADED, SLOWED, Overload
-from helios_gateway.readiness import Check, ClusterReadiness
 
 if TYPE_CHECKING:
+    from prometheus_client.core import Metric
+
     from helios_gateway.metrics.prometheus import Exposition
 
 HEALTH_PATH: Final = "/healthz"
@@ -29,72 +28,40 @@ STALL_TIMEOUT_S: Final = 2.0
 
 
 class GatewayHealth:
-    """The health of the gateway. `is_draining`, `has_failed` and `overload` are set from outside."""
+    """The health of the gateway. `is_draining` and `has_failed` are set from outside. A subclass can check more."""
 
     def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
-        self._clusters = clusters
         self._watched = dict(clusters)
-        """The checks of each second leave out the others, of which there can be thousands."""
-        for name, cluster in clusters.items():
-            cluster.listen(partial(self._on_notice, name))
         self.is_draining = False
         self.has_failed = False
-        self.overload = Overload()
 
     def is_alive(self) -> bool:
         """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
         last_tick_s = min((cluster.last_tick_s for cluster in self._watched.values()), default=math.inf)
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
 
-    def readiness(self) -> dict[str, ClusterReadiness]:
-        """Return the readiness of each real cluster, by its name."""
-        return {
-            name: readiness
-            for name, cluster in self._clusters.items()
-            if (readiness := cluster.readiness()) is not None
-        }
-
-    def report(self, excluded: Container[str] = (), *, has_details: bool = True) -> tuple[bool, list[str]]:
+    def report(self, _excluded: Container[str] = (), _has_details: bool = True, /) -> tuple[bool, list[str]]:
         """Return whether the gateway is ready, and one line per problem.
 
-        excluded:    checks that are ignored
-        has_details: False leaves out names and reasons, which can contain addresses
+        The arguments are for further checks: those to ignore, and whether lines can have names and addresses.
         """
-        if self.overload.problem == OVERLOADED and Check.OBSERVING not in excluded:
-            return False, [OVERLOADED]  # it explains the other problems
-        if reason := self._why_not_serving():
-            return False, [reason]
-        watched = ((name, cluster.readiness()) for name, cluster in self._watched.items())
-        problems = {name: readiness.problems for name, readiness in watched if readiness and readiness.checks}
-        is_ready, lines = True, []
-        for check in Check:
-            failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]
-            if failed and check not in excluded:
-                is_ready &= not check.is_required
-                lines += failed if has_details else [f"Not {check}: {len(failed)} of {len(problems)} clusters"]
-        return is_ready, [*lines, SLOWED] if self.overload.problem == SLOWED else lines
+        reason = self._why_not_serving()
+        if not reason and not all(any(map(one.is_running, one.members())) for one in self._watched.values()):
+            reason = "No node of the cluster is running"
+        return not reason, [reason] if reason else []
 
     def is_ready(self) -> bool:
-        """Return whether the gateway serves clients, and observes, records and delivers for every cluster."""
+        """Return whether `/readyz` reports success."""
         return self.report()[0]
 
-    def _on_notice(self, name: str, notice: Notice) -> None:
-        match notice:
-            case Watching(is_watched=True):
-                self._watched[name] = self._clusters[name]
-            case Watching():
-                self._watched.pop(name, None)
+    def metrics(self) -> Iterable["Metric"]:
+        """Return the results of further checks, for `/metrics`."""
+        return ()
 
     def _why_not_serving(self) -> str:
         if self.is_draining:
             return "The server is stopping"
-        if not self.is_alive():
-            return "The cluster is stalled"
-        for cluster in self._watched.values():
-            # A gateway that watches a real cluster is needed most when all nodes are down.
-            if not cluster.observations_protocol and not any(map(cluster.is_running, cluster.members())):
-                return "No node of the cluster is running"
-        return ""
+        return "" if self.is_alive() else "The cluster is stalled"
 
 
 class HealthRoutes:
@@ -133,7 +100,7 @@ class HealthRoutes:
         claims = self._auth.check(token) if (token := header_token(request)) else None
         is_local = self._access.is_local(request) and self._access.has_allowed_host(request)
         has_details = is_local or (claims is not None and self._access.can_watch(claims))
-        is_ready, lines = self._health.report(request.query.getall("exclude", ()), has_details=has_details)
+        is_ready, lines = self._health.report(request.query.getall("exclude", ()), has_details)
         return http_protocol.text(200 if is_ready else 503, "\n".join(["ready", *lines] if is_ready else lines))
 
     async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
@@ -141,6 +108,6 @@ class HealthRoutes:
         if self._exposition is None:
             from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
 
-            self._exposition = Exposition(self._metrics, self._gauges)
+            self._exposition = Exposition(self._metrics, self._gauges, self._health.metrics)
         body, content_type = self._exposition.text(request.headers.get(hdrs.ACCEPT, ""))
         return web.Response(body=body, headers={hdrs.CONTENT_TYPE: content_type})

@@ -210,7 +210,7 @@ def _field_and_reason(text: str) -> tuple[str, str]:
 
 
 class RecordingRoute:
-    """The route for parts of the recording of a real cluster, for everyone who can watch it.
+    """The route for parts of the recording of a cluster, for everyone who can watch it. Without one, they are empty.
 
     All routes of a port share `queue`.
     """
@@ -238,8 +238,8 @@ class RecordingRoute:
                 turn = self._queue.turn(claims.username, claims.sid, self._cluster.description)
                 async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
-                    is_awaited = request.transport is not None
-                    has_data = is_awaited and await self._cluster.write_recording(target, since_ns, until_ns)
+                    write, is_awaited = self._cluster.extras.write_recording, request.transport is not None
+                    has_data = write is not None and is_awaited and await write(target, since_ns, until_ns)
             except QueueFullError as error:
                 return http_protocol.retry_later(503, str(error), 2.0)
             except OSError as error:

@@ -5,8 +5,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from helios_gateway.readiness import ClusterReadiness
-
 LoginOutcome = Literal["ok", "wrong", "disabled", "limited", "busy", "reused"]
 """Reused: a refresh token was used a second time."""
 RejectionReason = Literal[
@@ -64,11 +62,9 @@ class Gauges:
     connections: number of open connections of any kind
     running:     whether each simulated node is running
     is_ready:    whether `/readyz` reports success
-    clusters:    the real clusters, by name
     """
 
     sockets: Mapping[str, int]
     connections: int
     running: Mapping[str, bool]
     is_ready: bool
-    clusters: Mapping[str, ClusterReadiness]

@@ -4,7 +4,7 @@ The first request to `/metrics` imports this module, because most gateways never
 slowly.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, get_args
 
 from prometheus_client import CollectorRegistry, ProcessCollector
@@ -13,15 +13,14 @@ from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
 
 from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
-from helios_gateway.metrics.verdicts import verdict_metrics
 
 
 class Exposition:
-    """The response body of `/metrics`. `gauges` returns the current values."""
+    """The response body of `/metrics`. `gauges` returns the current values, and `further` those that follow them."""
 
-    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges]) -> None:
+    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges], further: Callable[[], Iterable[Metric]]) -> None:
         self._registry = CollectorRegistry(auto_describe=False)
-        self._registry.register(_GatewayCollector(metrics, gauges))
+        self._registry.register(_GatewayCollector(metrics, gauges, further))
         # Memory, CPU time and open files, if the system provides them.
         ProcessCollector(registry=self._registry)
 
@@ -36,9 +35,10 @@ class Exposition:
 
 
 class _GatewayCollector(Collector):
-    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges]) -> None:
+    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges], further: Callable[[], Iterable[Metric]]) -> None:
         self._metrics = metrics
         self._gauges = gauges
+        self._further = further
 
     def collect(self) -> Iterator[Metric]:
         """Create the metric families. prometheus-client expects new ones for each scrape."""
@@ -48,7 +48,7 @@ class _GatewayCollector(Collector):
         yield _gauge("connections", "Open connections of any kind", gauges.connections)
         yield _gauge_by_label("sockets", "Open sockets, by the node that they watch", "node", gauges.sockets)
         yield _gauge_by_label("node_running", "1 if the simulated node is running", "node", gauges.running)
-        yield from verdict_metrics(gauges.clusters)
+        yield from self._further()
 
     def _counters(self) -> Iterator[Metric]:
         metrics = self._metrics

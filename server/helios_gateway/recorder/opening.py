@@ -1,9 +1,9 @@
-"""Turns the configuration into the clusters that the gateway serves."""
+"""Turns the configuration into a recorder: real clusters for the gateway, and what watches over them."""
 
+import asyncio
 import dataclasses
-import random
-import time
 from collections.abc import Mapping
+from functools import partial
 from importlib.util import find_spec
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -12,18 +12,34 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.pace import Throttle
-from helios_gateway.backend import (
-    ClusterBackend,
-)
-from helios_gateway.config.schema import ClusterSettings
+from helios_gateway.config.schema import ClusterSettings, Config
+from helios_gateway.gateway import SourceError, Workload
+from helios_gateway.recorder.health import RecorderHealth
+from helios_gateway.recorder.heartbeat import send_heartbeats
+from helios_gateway.recorder.isolation import isolate_blocking_calls
 from helios_gateway.recorder.nats.access import NatsAccess, find_access
-from helios_gateway.recorder.observed_cluster import ObservedCluster
-from helios_gateway.recorder.overview import WatchedSimulation
-from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.recorder.observed_cluster import ObservedCluster, reload_alert_settings
+from helios_gateway.recorder.overload import Overload
 
 
-class SourceError(Exception):
-    """A real cluster cannot be watched. The text is a message for the user."""
+async def open_recorder(config: Config, environment: Mapping[str, str], access: SourceOptions) -> Workload | None:
+    """Return the recorder for a configuration with sources, otherwise None. See `open_clusters`."""
+    if not config.cluster.sources:
+        return None
+    isolate_blocking_calls(asyncio.get_running_loop())
+    overload, address = Overload(), f"{config.server.host}:{config.server.port}"
+    clusters = await open_clusters(config.cluster, environment, access, address=address, throttle=overload.throttle)
+    return workload_of(clusters, overload)
+
+
+def workload_of(clusters: Mapping[str, ObservedCluster], overload: Overload) -> Workload:
+    """Return the clusters with the recorder's health checks, heartbeat and throttle."""
+    health, first = RecorderHealth(clusters, overload), next(iter(clusters.values()))
+    # From the settings in use: a webhook that is only in the file yet must not keep the dead man's switch quiet.
+    heartbeats = partial(send_heartbeats, lambda: first.alert_settings.heartbeat, health.is_ready)
+    return Workload(
+        clusters, health, (heartbeats, overload.run), lambda: reload_alert_settings(clusters.values(), SettingsFile())
+    )
 
 
 async def open_clusters(
@@ -33,15 +49,13 @@ async def open_clusters(
     *,
     address: str = "",
     throttle: Throttle | None = None,
-) -> Mapping[str, ClusterBackend]:
-    """Return the clusters by name, or the simulated one if there are no sources. Raises `SourceError`.
+) -> Mapping[str, ObservedCluster]:
+    """Return the clusters by name. Raises `SourceError`.
 
     `access` says how to connect to each of them. A file that cannot be used yet is not an error.
     `address` is where this recorder listens. With NATS, it is a part of its identity.
-    While real clusters are served, they are recorded, and alerts are sent, according to the settings of this user.
+    While the clusters are served, they are recorded, and alerts are sent, according to the settings of this user.
     """
-    if not settings.sources:
-        return {"": _simulated(settings)}
     saved_clusters, secrets = SavedClusters(), Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None
     configs: dict[str, ClusterConfig] = {}
@@ -67,18 +81,10 @@ async def open_clusters(
         configs[config.name] = dataclasses.replace(config, slowdown=settings.status_period_s or 1, throttle=throttle)
     if nats is None:
         return {name: ObservedCluster(config, SettingsFile()) for name, config in configs.items()}
-    from helios_gateway.recorder.nats.fleet import Fleet  # noqa: PLC0415 - needs an extra
+    from helios_gateway.recorder.nats.coordinator import Coordinator  # noqa: PLC0415 - needs an extra
 
-    fleet = Fleet(nats, list(configs.values()), SettingsFile(), address)
-    return dict(zip(configs, fleet.clusters.values(), strict=True))
-
-
-def _simulated(settings: ClusterSettings) -> WatchedSimulation:
-    seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
-    # The port serves node1, and only a leader has latencies to show.
-    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1")
-    description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
-    return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
+    coordinator = Coordinator(nats, list(configs.values()), SettingsFile(), address)
+    return dict(zip(configs, coordinator.clusters.values(), strict=True))
 
 
 async def _find_nats(servers: str, secrets: Secrets) -> NatsAccess:

@@ -46,7 +46,7 @@ class SimulationObserver:
 
     def _on_notice(self, notice: Notice) -> None:
         match notice:
-            case NodeEvent(node, body) if node in self._nodes:
+            case NodeEvent(str(node), body) if node in self._nodes:
                 self.send(node, notice.message_type, body)
             case NodeStopped(node) | NodeStarted(node) if node in self._nodes:
                 self.send_status(node)

@@ -4,8 +4,7 @@ import asyncio
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
-from pathlib import Path
-from typing import Any, Final, assert_never
+from typing import Final, assert_never
 
 from msgspec.structs import replace
 
@@ -30,6 +29,7 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S
 from helios_gateway.backend import (
     NO_STATUS,
+    Extras,
     JsonObject,
     NodeEvent,
     NodeRemoved,
@@ -206,7 +206,7 @@ class SimulatedCluster:
     """
 
     is_simulated = True
-    observations_protocol = ""
+    extras = Extras()
 
     def __init__(
         self,
@@ -257,22 +257,6 @@ class SimulatedCluster:
     def uptime(self, node: str) -> Uptime:
         """Return the body of `uptime`."""
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
-
-    def keep_watched(self) -> None:
-        """Do nothing: a simulation always runs."""
-
-    def readiness(self) -> None:
-        """Return None: a simulation is not recorded, and has no alerts."""
-
-    def overview(self) -> Any:
-        """Return None. `WatchedSimulation` has an overview."""
-
-    async def write_recording(self, _target: Path, _since_ns: int, _until_ns: int) -> bool:
-        """Return False: a simulation is not recorded."""
-        return False
-
-    def checkpoint(self) -> None:
-        """Return None, because a simulation has no observations."""
 
     async def run(self) -> None:
         """Advance the simulation in real time until cancelled."""

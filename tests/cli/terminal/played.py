@@ -35,7 +35,7 @@ class PlayedMonitor(Monitor):
     def play(self, played: Iterable[Observation]) -> None:
         """Receive more observations."""
         for observation in played:
-            self._apply(observation)
+            self.apply(observation)
 
 
 def captured(

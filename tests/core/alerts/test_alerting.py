@@ -51,7 +51,7 @@ class ClusterWithMonitor(Scene):
 
     def see(self, observation: Observation) -> tuple[Event, ...]:
         """Pass an observation to the monitor, as a session does."""
-        self.monitor._apply(observation)
+        self.monitor.apply(observation)
         self.state: ClusterState = self.monitor.state
         return ()
 

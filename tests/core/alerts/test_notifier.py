@@ -291,7 +291,7 @@ async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat
         cluster.wait(60)
         before = await delivered(cluster, chat)
         cluster.now_ns += hours * 3_600 * NS
-        cluster.monitor._replace_projection(shifted(cluster.state, hours * 3_600 * NS), cluster.monitor.series, 0)
+        cluster.monitor.replace_projection(shifted(cluster.state, hours * 3_600 * NS), cluster.monitor.series, 0)
         cluster.see(tick(cluster.now_ns, ClockChange(hours * 3_600 * NS)))
         cluster.wait(5)
         assert await delivered(cluster, chat) == []

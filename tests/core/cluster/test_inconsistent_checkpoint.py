@@ -31,7 +31,7 @@ from tests.core.monitor.test_clock import CONFIG
 def relayed(state: ClusterState, stored: bytes) -> Monitor:
     """Return a monitor that got this checkpoint from a recorder."""
     monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
-    monitor.apply_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
+    monitor.feed.on_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
     return monitor
 
 
@@ -59,7 +59,7 @@ def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> Non
     continued = 0
     for change, stored in mutated(state, every=3):
         if (monitor := relayed(state, stored)).is_relayed:
-            monitor.apply_relayed(following)
+            monitor.feed.on_relayed(following)
             assert monitor.state.now_ns >= following[-1].received_ns, change
             continued += 1
     assert continued > 100
@@ -73,7 +73,7 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
     stored = store(replace(state, observers=idle))
     assert restore_checked(stored, FOLD_VERSION) == restore(stored)
     monitor = relayed(state, stored)
-    monitor.apply_relayed(following)
+    monitor.feed.on_relayed(following)
     put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), stored)
     with JournalReader(path) as reader:
         last = reader.seq_at(following[-1].received_ns)
@@ -86,7 +86,7 @@ def test_error_of_the_fold_itself_is_not_hidden(monkeypatch: pytest.MonkeyPatch)
     monitor = relayed(state, store(state))
     monkeypatch.setattr(view, "update_view", lambda *_arguments: 1 / 0)
     with pytest.raises(ZeroDivisionError):
-        monitor.apply_relayed([tick(state.now_ns + NS)])
+        monitor.feed.on_relayed([tick(state.now_ns + NS)])
 
 
 @pytest.mark.slow

@@ -107,7 +107,7 @@ async def test_export_has_the_events_that_memory_has_dropped(tmp_path: Path, mon
     monkeypatch.setattr(event_log, "MAX_BYTES", 2 * MIB)
     story = await begin(tmp_path / "a.journal")
     monitor = story.monitor
-    monitor._apply(*(frame(monitor.state.now_ns, FLOODS["large errors"](number)) for number in range(20)))
+    monitor.apply(*(frame(monitor.state.now_ns, FLOODS["large errors"](number)) for number in range(20)))
     source = source_of(monitor)
     await monitor.close_recording()
     assert monitor.log.dropped

@@ -75,7 +75,7 @@ class MonitorWithClock:
 
     def tick(self) -> None:
         """Do what the monitor does once a second."""
-        self.monitor._check_clock()
+        self.monitor.feed.prepare_tick()
         self.monitor._on_observation(tick(self.steady_ns))
 
     def types(self) -> list[str]:

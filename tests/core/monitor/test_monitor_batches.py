@@ -14,7 +14,8 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.monitor.monitor import MAX_BATCH, Monitor
+from helios_desktop.core.monitor.feeds import MAX_BATCH
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 

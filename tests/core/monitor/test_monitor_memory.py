@@ -32,9 +32,9 @@ async def test_old_samples_are_dropped_from_memory_once_they_are_recorded(
     recorder = Recorder(tmp_path / "a.journal", describe_run(config, START_NS))
     await recorder.open()
     monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
-    monitor.apply_relayed(monitor.checkpoint())
+    monitor.feed.on_relayed(monitor.checkpoint())
     for observations in islice(of_etcd(sys.maxsize), 100):
-        monitor.apply_relayed(observations)
+        monitor.feed.on_relayed(observations)
     await monitor.close_recording()
     with closing(sqlite3.connect(recorder.path)) as journal:
         rows = journal.execute("SELECT samples FROM checkpoint ORDER BY seq").fetchall()

@@ -7,7 +7,7 @@ import pytest
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.fleet import Fleet
+from helios_gateway.recorder.nats.coordinator import Coordinator
 from tests.e2e.nats.gateways import NatsServer
 from tests.gateway.served import until
 
@@ -17,12 +17,14 @@ pytestmark = pytest.mark.real_server
 async def test_refused_login_is_reported_without_the_password_and_retried(
     server: NatsServer, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    fleet = Fleet(NatsAccess((f"nats://127.0.0.1:{server.port}",), "ada", "s3cret"), [], SettingsFile(tmp_path), "")
-    async with in_background(fleet.run(), "fleet"):
-        await until(lambda: fleet._nats.client.is_connected)
+    coordinator = Coordinator(
+        NatsAccess((f"nats://127.0.0.1:{server.port}",), "ada", "s3cret"), [], SettingsFile(tmp_path), ""
+    )
+    async with in_background(coordinator.run(), "coordinator"):
+        await until(lambda: coordinator._nats.client.is_connected)
         server.configure('authorization { user: "ada", password: "another" }')
-        await until(lambda: "credential nats.password" in fleet.problem)
+        await until(lambda: "credential nats.password" in coordinator.problem)
         server.configure('authorization { user: "ada", password: "s3cret" }')
-        await until(lambda: not fleet.problem)
+        await until(lambda: not coordinator.problem)
     assert "running standalone" in caplog.text
     assert "s3cret" not in caplog.text

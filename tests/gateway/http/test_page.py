@@ -13,7 +13,7 @@ import pytest
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.recorder.overview import WatchedSimulation
+from helios_gateway.overview import WatchedSimulation
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from tests.gateway.http.browser import Page, browsing
@@ -116,7 +116,8 @@ async def test_page_shows_what_the_gateway_does_not_do(
     cluster: WatchedSimulation, page: Page, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     overview = cluster.overview
-    monkeypatch.setattr(cluster, "overview", lambda: {**overview(), "problems": "Not recording: Disk full."})
+    problems = {"problems": "Not recording: Disk full."}
+    monkeypatch.setattr(cluster.extras.streams[0], "_describe", lambda: overview() | problems)
     await log_in(page)
     await page.until("document.getElementById('problems').innerText === 'Not recording: Disk full.'")
 

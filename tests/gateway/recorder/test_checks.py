@@ -27,10 +27,13 @@ from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.config.schema import Config
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.readiness import Check
 from helios_gateway.recorder import checks, observed_cluster
 from helios_gateway.recorder.checks import MAX_UNWRITTEN_NS, why_not_observing, why_not_recording
+from helios_gateway.recorder.health import RecorderHealth
 from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.recorder.opening import workload_of
+from helios_gateway.recorder.overload import Overload
+from helios_gateway.recorder.readiness import Check
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -62,9 +65,20 @@ async def orders(
 @asynccontextmanager
 async def serving(folder: Path, *configs: ClusterConfig) -> AsyncIterator[Gateway]:
     clusters = {config.name: ObservedCluster(config, SettingsFile(folder)) for config in configs}
-    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), RecorderHealth(clusters, Overload()))
     async with gateway.serving():
         yield gateway
+
+
+def cluster_of(gateway: Gateway) -> ObservedCluster:
+    assert isinstance(gateway.cluster, ObservedCluster)
+    return gateway.cluster
+
+
+def overview_of(gateway: Gateway) -> dict[str, Any]:
+    overview = cluster_of(gateway).overview()
+    assert overview is not None
+    return overview
 
 
 async def get(gateway: Gateway, path: str = "/readyz", **headers: str) -> tuple[int, str]:
@@ -103,11 +117,11 @@ async def test_cluster_whose_members_are_all_down_is_observed(
     orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
 ) -> None:
     async with serving(tmp_path, orders) as gateway:
-        await until(lambda: gateway.health.is_ready() and gateway.cluster.overview()["health"] == "healthy")
+        await until(lambda: gateway.health.is_ready() and overview_of(gateway)["health"] == "healthy")
         for node in nodes.members():
             nodes.inject(Stop(node))
         await until(lambda: not any(map(gateway.cluster.is_running, nodes.members())))
-        await until(lambda: gateway.cluster.overview()["writes"] == "stopped")
+        await until(lambda: overview_of(gateway)["writes"] == "stopped")
         assert await get(gateway) == (200, "ready")
 
 
@@ -128,7 +142,7 @@ async def test_not_ready_while_the_webhook_fails(
         for node in nodes.members()[1:]:
             nodes.inject(Stop(node))
         assert "SECRET" not in await only_problem(gateway, "orders: Not delivering: Webhook: Connection refused")
-        assert gateway.health.readiness()["orders"].due["webhook"] > 0
+        assert cluster_of(gateway).readiness().due["webhook"] > 0
 
 
 @pytest.mark.parametrize("line", ['webhok = "https://chat/SECRET"', "webhook = https://chat/SECRET"])
@@ -146,19 +160,22 @@ async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_jour
     monkeypatch.setenv("no_proxy", "*")
     other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()
-    gateway = Gateway({"orders": ObservedCluster(orders, SettingsFile())}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile())}, Overload())
+    gateway = Gateway(workload.clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), workload.health)
     with closing(Manager(f"@helios-checks-{os.getpid()}")) as systemd:
         notifier = SystemdNotifier({"NOTIFY_SOCKET": systemd.path})
-        service = GatewayService(gateway, Config(), read_config=Config, certificates=None, notifier=notifier)
+        service = GatewayService(
+            gateway, Config(), read_config=Config, certificates=None, notifier=notifier, tasks=workload.tasks
+        )
         await other.open()
         async with switch.server, in_background(service.run(lambda: None), "service"):
             SettingsFile().put(("alerts", "heartbeat"), switch.url)
-            await until(lambda: gateway.cluster.overview() is not None)
-            observed_cluster.reload_alert_settings([gateway.cluster], SettingsFile())
+            await until(lambda: cluster_of(gateway).overview() is not None)
+            workload.on_reload()
             try:
                 while not (await systemd.result())[0].startswith("STATUS=orders: Not recording: Another process"):
                     pass
-                assert gateway.cluster.overview()["problems"].startswith("Not recording: Another process")
+                assert overview_of(gateway)["problems"].startswith("Not recording: Another process")
                 assert not switch.paths
             finally:
                 await other.close()
@@ -184,7 +201,7 @@ async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
     asyncio.get_running_loop().set_exception_handler(lambda _loop, _context: None)
     async with serving(tmp_path, orders) as gateway:
         await until(lambda: gateway.cluster.is_running("node1"))
-        assert "Internal error" in gateway.health.readiness()["orders"].problems[Check.OBSERVING]
+        assert "Internal error" in cluster_of(gateway).readiness().problems[Check.OBSERVING]
 
 
 def test_open_incident_does_not_hide_that_no_member_reports(monkeypatch: pytest.MonkeyPatch) -> None:

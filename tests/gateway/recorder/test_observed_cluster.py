@@ -34,6 +34,7 @@ from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.feeds import DirectFeed
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
@@ -51,15 +52,15 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.backend import NodeEvent
+from helios_gateway.backend import Extras, NodeEvent
 from helios_gateway.config.schema import ClusterSettings
-from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.gateway import Gateway, GatewayOptions, SourceError
+from helios_gateway.overview import simulate
 from helios_gateway.recorder import observed_cluster, opening
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_gateway.websocket.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole
 from tests.e2e.attacks.test_attacks_on_tokens import forgeries
 from tests.gateway.served import until
@@ -183,7 +184,7 @@ async def test_errors_of_a_node_are_passed_on(observed: Observed) -> None:
 
 @pytest.mark.parametrize("seed", range(8))
 async def test_demo_server_starts_with_node1_as_leader_and_has_no_empty_latency(seed: int) -> None:
-    cluster = opening._simulated(ClusterSettings(seed=seed))
+    cluster = simulate(ClusterSettings(seed=seed))
     assert cluster.admin.status("node1")["node"].state == "Leader"
     assert [node for node in cluster.members() if cluster.latency(node)] == ["node1"]
 
@@ -268,17 +269,19 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
 async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
     observed: Observed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION - 1}"
+    monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION - 1}")
     monkeypatch.setattr(live_recorder, "FOLD_VERSION", FOLD_VERSION - 1)
-    monkeypatch.delattr("helios_desktop.core.monitor.monitor.restore_checked")
+    monkeypatch.delattr("helios_desktop.core.monitor.feeds.restore_checked")
     async with observed.serving(), watching(observed.url) as monitor:
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         assert monitor.is_relayed
         assert monitor.state.health.leader == observed.cluster.main_node()
 
 
-async def test_desktop_app_is_asked_to_update_by_a_later_gateway(observed: Observed) -> None:
-    observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION + 1}"
+async def test_desktop_app_is_asked_to_update_by_a_later_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION + 1}")
     async with observed.serving(), watching(observed.url) as monitor:
         await until(
             lambda: any(one.connection.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values())
@@ -326,7 +329,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
             await until(lambda: headline() == "Healthy")
             with monkeypatch.context() as stuck:
                 stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
-                stuck.setattr(observed.cluster._monitor, "_apply", lambda: None)
+                stuck.setattr(DirectFeed, "_flush", lambda _feed: None)
                 await until(lambda: headline() == "Unknown")
                 assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
                 assert (observed.cluster.overview() or {})["health"] == "unknown"
@@ -350,7 +353,7 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
     monkeypatch.setattr(observed_cluster, "watch", watch_later)
     gateway = Gateway({"orders": observed.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), watching(gateway.ports[""].url) as monitor:
-        await until(lambda: gateway.hub.client_count(WHOLE_CLUSTER) == 1)
+        await until(lambda: any(gateway.hub._channels.values()))
         is_open.set()
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
 
@@ -427,7 +430,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
             file.truncate(256 << 20)
         return True
 
-    monkeypatch.setattr(observed.cluster, "write_recording", write_large_file)
+    observed.cluster.extras = Extras(write_recording=write_large_file)
     async with observed.serving(), aiohttp.ClientSession() as http:
         headers = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
         response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
@@ -495,9 +498,7 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
 
 
 async def test_incomplete_login_is_an_error_at_the_start() -> None:
-    with pytest.raises(
-        opening.SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"
-    ):
+    with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
         await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
 
 
@@ -667,6 +668,6 @@ def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path
     file = SettingsFile(tmp_path)
     cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
     file.path.write_text('[alerts]\nwebhook = "https://chat.example/"\nheartbeat = "https://switch.example/"\n')
-    assert not observed_cluster.heartbeat_url([cluster])
+    before = cluster.alert_settings.heartbeat
     observed_cluster.reload_alert_settings([cluster], file)
-    assert observed_cluster.heartbeat_url([cluster]) == "https://switch.example/"
+    assert (before, cluster.alert_settings.heartbeat) == ("", "https://switch.example/")

@@ -48,7 +48,7 @@ class SavedClusterMonitor:
     def log_in(self, path: str, gateway: str = "a.example.com:8443") -> None:
         """Report a login at `path`."""
         change = ConnectionChange(Phase.CONNECTING, login_path=path)
-        self._monitor._apply(connection_observation(gateway, 1, 1, change))  # as a session does
+        self._monitor.apply(connection_observation(gateway, 1, 1, change))  # as a session does
 
     @property
     def text(self) -> str:
@@ -74,7 +74,7 @@ def test_a_known_login_path_is_not_saved_again(tmp_path: Path) -> None:
 
 def test_nothing_is_saved_without_a_login(run: SavedClusterMonitor) -> None:
     run.log_in("")
-    run._monitor._apply(tick(2))
+    run._monitor.apply(tick(2))
     assert run.text == BY_HAND
 
 

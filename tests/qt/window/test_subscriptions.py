@@ -11,6 +11,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.monitor.feeds import RelayedFeed
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header
@@ -66,7 +67,7 @@ def test_etcd_has_no_subscriptions(qtbot: QtBot, story: Story) -> None:
 
 
 def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot, live: Story) -> None:
-    live.monitor._is_relayed = True
+    live.monitor.feed = RelayedFeed(live.monitor)
     header = header_of(qtbot, view_of(live))
     click(header.subscriptions)
     assert not any(switch.isEnabled() for switch in header.subscriptions.popover.switches.values())

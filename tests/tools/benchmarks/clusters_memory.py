@@ -29,13 +29,13 @@ async def _growth_mib(folder: Path, hours: float) -> float:
         recorder = Recorder(folder / f"{number}.journal", describe_run(config, START_NS))
         await recorder.open()
         monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
-        monitor.apply_relayed(monitor.checkpoint())
+        monitor.feed.on_relayed(monitor.checkpoint())
         monitors.append(monitor)
     seconds, sizes_mib = of_etcd(sys.maxsize), []
     for _minute in range(round(hours * 60)):
         for observations in islice(seconds, 60):
             for monitor in monitors:
-                monitor.apply_relayed(observations)
+                monitor.feed.on_relayed(observations)
         await asyncio.gather(*(monitor.flush_recording() for monitor in monitors))
         sizes_mib.append(own_mib())
     await asyncio.gather(*(monitor.close_recording() for monitor in monitors))

@@ -153,9 +153,9 @@ async def record(path: Path, source: str, hours: float, elections: int = 0) -> N
     recorder = Recorder(path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
     await recorder.open()
     monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
-    monitor.apply_relayed(monitor.checkpoint())
+    monitor.feed.on_relayed(monitor.checkpoint())
     for second, observations in enumerate(islice(seconds, count), 1):
-        monitor.apply_relayed(observations)
+        monitor.feed.on_relayed(observations)
         if second % _FLUSH_EVERY_S == 0:
             await monitor.flush_recording()
     await monitor.flush_recording()

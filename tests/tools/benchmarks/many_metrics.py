@@ -68,10 +68,10 @@ async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
     recorder = Recorder(folder / "a.journal", describe_run(config, START_NS))
     await recorder.open()
     monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
-    monitor.apply_relayed(monitor.checkpoint())
-    monitor.apply_relayed([connection_observation("node1", 1, START_NS, ConnectionChange(Phase.LIVE))])
+    monitor.feed.on_relayed(monitor.checkpoint())
+    monitor.feed.on_relayed([connection_observation("node1", 1, START_NS, ConnectionChange(Phase.LIVE))])
     for number in range(1, periods + 1):
-        monitor.apply_relayed(_period(number, metrics))
+        monitor.feed.on_relayed(_period(number, metrics))
         if number % 20 == 0:
             await monitor.flush_recording()
         if number in {periods // 2, periods}:

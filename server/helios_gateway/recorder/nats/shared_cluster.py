@@ -1,4 +1,4 @@
-"""A cluster of a fleet: it is watched here only while it is assigned to this recorder, or has clients here."""
+"""A cluster that recorders share: it is watched here only while it is assigned to this one, or has clients here."""
 
 import asyncio
 import dataclasses
@@ -17,15 +17,14 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
 from helios_desktop.core.system.tasks import Tasks
-from helios_gateway.backend import Watching
-from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import why_not_observing
 from helios_gateway.recorder.nats.division import WATCHERS, Standing
 from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
 from helios_gateway.recorder.nats.shared_alerts import SharedAlerts
 from helios_gateway.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_gateway.recorder.nats.storage import FAILURES, Bucket, shared_name
-from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.recorder.observed_cluster import ObservedCluster, Watching
+from helios_gateway.recorder.readiness import Check, ClusterReadiness
 
 WARM_S: Final = 15.0
 """Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
@@ -40,8 +39,8 @@ _NOT_MINE: Final = {
 _log = logging.getLogger(__name__)
 
 
-class FleetView(Protocol):
-    """What a cluster needs of `Fleet`."""
+class CoordinatorView(Protocol):
+    """What a cluster needs of `Coordinator`."""
 
     problem: str
     is_starting: bool
@@ -61,15 +60,16 @@ class FleetView(Protocol):
 
 
 class SharedCluster(ObservedCluster):
-    """`Fleet` sets `is_assigned` and `has_lease`, and calls `reconcile`. `key` is the cluster's name in NATS."""
+    """`Coordinator` sets `is_assigned` and `has_lease`, and calls `reconcile`. `key` is the cluster's name in NATS."""
 
-    def __init__(self, config: ClusterConfig, settings: SettingsFile, fleet: FleetView) -> None:
+    def __init__(self, config: ClusterConfig, settings: SettingsFile, coordinator: CoordinatorView) -> None:
         super().__init__(config, settings)
+        self.extras = dataclasses.replace(self.extras, on_demand=self.keep_watched)
         self.key = shared_name(config.name)
         self.journal = journal_of(config, journal_folder())
-        self.shared_alerts = SharedAlerts(fleet.alerts, self.key)
+        self.shared_alerts = SharedAlerts(coordinator.alerts, self.key)
         self.is_assigned = self.has_lease = False
-        self._fleet = fleet
+        self._coordinator = coordinator
         self._log_path = notification_log_of(config, journal_folder())
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._is_released = asyncio.Event()
@@ -77,8 +77,8 @@ class SharedCluster(ObservedCluster):
         self._description: dict[str, Any] = {}
 
     async def run(self) -> None:
-        """Run the fleet, unless another of its clusters does."""
-        await self._fleet.run()
+        """Run the coordinator, unless another of its clusters does."""
+        await self._coordinator.run()
 
     @property
     def is_mine(self) -> bool:
@@ -95,25 +95,25 @@ class SharedCluster(ObservedCluster):
         """Watch the cluster if the last run left unfinished alerts, of which no other recorder may know."""
         if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
             self.is_assigned = True
-            self._fleet.active.add(self)
+            self._coordinator.active.add(self)
             self.reconcile()
 
     def keep_watched(self) -> None:
         """Watch the cluster for `LINGER_S`, without alerts unless it is assigned to this recorder."""
         self._needed_s = time.monotonic()
-        self._fleet.active.add(self)
+        self._coordinator.active.add(self)
 
     def reconcile(self) -> bool:
         """Start and stop what is due. Return False if nothing runs any more."""
         self.shared_alerts.check()
         if self.is_assigned and not self.is_mine:
             self._mine_since_s = time.monotonic()
-            self._tasks["alerts"] = self._fleet.tasks.start(self._alert())
+            self._tasks["alerts"] = self._coordinator.tasks.start(self._alert())
         elif not self.is_assigned and self._can_hand_over():
             self._is_released.set()
         is_needed = self.is_mine or time.monotonic() - self._needed_s < LINGER_S
         if is_needed and not self._runs("watch"):
-            self._tasks["watch"] = self._fleet.tasks.start(self._watch_and_forget())
+            self._tasks["watch"] = self._coordinator.tasks.start(self._watch_and_forget())
         elif not is_needed and self._runs("watch") and not self._tasks["watch"].cancelling():
             self._tasks["watch"].cancel()
         return self._runs("watch")
@@ -126,16 +126,16 @@ class SharedCluster(ObservedCluster):
 
     def readiness(self) -> ClusterReadiness:
         """Return no checks for a cluster that other recorders are responsible for."""
-        if not (self.is_mine or self._fleet.is_starting):
+        if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]
         readiness = super().readiness()
-        return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._fleet.problem})
+        return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._coordinator.problem})
 
     def overview(self) -> dict[str, Any]:
         """Return what the web page shows. For the cluster of others, it is built from their previous response."""
         if not self.is_mine:
             if not self._runs("overview"):
-                self._tasks["overview"] = self._fleet.tasks.start(self._ask_for_overview())
+                self._tasks["overview"] = self._coordinator.tasks.start(self._ask_for_overview())
             if time.monotonic() - self._described_s < _OVERVIEW_S:
                 return dict(self._description)
         now_ns = time.time_ns()
@@ -154,17 +154,17 @@ class SharedCluster(ObservedCluster):
         if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):
             return await super().write_recording(target, since_ns, until_ns)
         if until_ns > now_ns - 2 * HOUR_NS:
-            for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
+            for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
                 with suppress(*FAILURES):
-                    await self._fleet.ask(recorder, "recording", self.key, _RECORDING_S)
-        return await self._fleet.recordings.find(self.key, self.journal, since_ns, until_ns, target)
+                    await self._coordinator.ask(recorder, "recording", self.key, _RECORDING_S)
+        return await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
 
     async def store_recording(self) -> None:
         """Store the running hour in NATS, and the one before it. A failure is logged."""
         await self._flush_recording()
         hour = time.time_ns() // HOUR_NS
         for recent in (hour, hour - 1):
-            await self._fleet.recordings.store(self.key, self.journal, recent)
+            await self._coordinator.recordings.store(self.key, self.journal, recent)
 
     def _runs(self, task: str) -> bool:
         return task in self._tasks and not self._tasks[task].done()
@@ -190,7 +190,7 @@ class SharedCluster(ObservedCluster):
     async def _alert(self) -> None:
         _log.info("this recorder now watches %s", self._config.name)
         self._is_released.clear()
-        with self._fleet.recordings.storing(self.key, self.journal):
+        with self._coordinator.recordings.storing(self.key, self.journal):
             async with self._notifying() as notifier, self.shared_alerts.sharing(notifier):
                 await self._is_released.wait()
         _log.info("other recorders now watch %s", self._config.name)
@@ -206,9 +206,9 @@ class SharedCluster(ObservedCluster):
             self.forget()
 
     async def _ask_for_overview(self) -> None:
-        for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
+        for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
             with suppress(*FAILURES):
-                data = await self._fleet.ask(recorder, "overview", self.key, _OVERVIEW_S / 3)
+                data = await self._coordinator.ask(recorder, "overview", self.key, _OVERVIEW_S / 3)
                 self._description = describe_shared(data, self._config, recorder)
                 self._described_s = time.monotonic()
                 return

@@ -15,11 +15,11 @@ from helios_desktop.core.cluster.checkpoint import MAX_TIME_NS, restore, store
 from helios_desktop.core.cluster.incidents.rows import IncidentRow
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_gateway.overload import SLOWED
-from helios_gateway.readiness import Check
+from helios_gateway.overview import MAX_INCIDENTS, Overview
 from helios_gateway.recorder.checks import slowdown_of
 from helios_gateway.recorder.nats.storage import SharingError, pack, unpack
-from helios_gateway.recorder.overview import MAX_INCIDENTS, Overview
+from helios_gateway.recorder.overload import SLOWED
+from helios_gateway.recorder.readiness import Check
 
 
 class _SharedOverview(Struct, frozen=True):

@@ -15,10 +15,10 @@ from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_gateway.readiness import Check
+from helios_gateway.overview import Overview
 from helios_gateway.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_gateway.recorder.nats.storage import SharingError, pack
-from helios_gateway.recorder.overview import Overview
+from helios_gateway.recorder.readiness import Check
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow

@@ -2,8 +2,8 @@
 
 import pytest
 
+from helios_gateway.recorder.nats.coordinator import Peers
 from helios_gateway.recorder.nats.division import Presence, Standing
-from helios_gateway.recorder.nats.fleet import Peers
 from helios_gateway.recorder.nats.storage import pack
 
 pytestmark = pytest.mark.slow

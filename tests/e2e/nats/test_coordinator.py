@@ -28,11 +28,12 @@ from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.http.health import GatewayHealth
+from helios_gateway.recorder.health import RecorderHealth
 from helios_gateway.recorder.nats import shared_cluster
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.fleet import Fleet
+from helios_gateway.recorder.nats.coordinator import Coordinator
 from helios_gateway.recorder.nats.shared_cluster import SharedCluster
+from helios_gateway.recorder.overload import Overload
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -89,7 +90,7 @@ async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.Monk
         for name in "abc":
             config = ClusterConfig("orders", addresses, Credentials("admin", "admin123"), saved_id=name)
             access = NatsAccess((f"nats://127.0.0.1:{server.port}",))
-            (cluster,) = Fleet(access, [config], SettingsFile(tmp_path), name).clusters.values()
+            (cluster,) = Coordinator(access, [config], SettingsFile(tmp_path), name).clusters.values()
             made.tasks[cluster] = asyncio.create_task(cluster.run())
         try:
             yield made
@@ -110,7 +111,7 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
     recorders: Recorders, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     *_watchers, other = await recorders.divided()
-    await until(lambda: len(other._fleet.other_watchers(other.key)) == 2)
+    await until(lambda: len(other._coordinator.other_watchers(other.key)) == 2)
     await until(lambda: len(other.overview()["members"]) == 3)
     await first_recorded_ns(other, tmp_path / "part.helios")
     assert not other.readiness().is_watched
@@ -156,7 +157,7 @@ async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders
 async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     recorders: Recorders, server: NatsServer
 ) -> None:
-    healths = [GatewayHealth({"orders": cluster}) for cluster in recorders.tasks]
+    healths = [RecorderHealth({"orders": cluster}, Overload()) for cluster in recorders.tasks]
     clusters = await recorders.divided()
     await until(lambda: all(health.is_ready() for health in healths))
     server.send(signal.SIGSTOP)
@@ -174,7 +175,7 @@ async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     sent = recorders.delivered
     await until(lambda: {alert.id for alert in sent} == {alert.id for alert in sent if alert.until_ns})
 
-    bucket = holder._fleet.alerts
+    bucket = holder._coordinator.alerts
     await bucket.put(holder.key, b"damaged", 60)
 
     async def is_replaced() -> bool:

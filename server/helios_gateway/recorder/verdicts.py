@@ -11,7 +11,7 @@ from helios_desktop.core.alerts.urgency import find_urgency
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
-from helios_gateway.readiness import Check, ClusterReadiness
+from helios_gateway.recorder.readiness import Check, ClusterReadiness
 
 DESCRIPTIONS: Final = {
     "helios_gateway_observing": "1 if the recorder knows the state of the cluster",

@@ -78,7 +78,7 @@ class Peers:
             self.renew(name, data if is_alive else b"", min(now_s, seen_s + stalled_s))
 
 
-class Fleet:
+class Coordinator:
     """This recorder's part in watching `clusters`, which are keyed by their names in NATS.
 
     problem:     why NATS cannot be used, and what to do; "" if it can. It names addresses

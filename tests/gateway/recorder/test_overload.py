@@ -5,8 +5,8 @@ from itertools import pairwise
 import pytest
 
 from helios_desktop.core.sources.pace import MAX_LEVEL
-from helios_gateway.overload import CAUGHT_UP, OVERLOADED, SLOWED, Overload
-from tests.gateway.served import Served
+from helios_gateway.recorder.health import RecorderHealth
+from helios_gateway.recorder.overload import CAUGHT_UP, OVERLOADED, SLOWED, Overload
 
 
 @pytest.mark.parametrize(
@@ -40,14 +40,15 @@ def test_level_settles_at_what_is_needed_without_flicker(needed: float, caplog: 
     assert caplog.messages == [SLOWED]
 
 
-async def test_gateway_that_only_polls_less_often_is_ready_and_says_so(served: Served) -> None:
-    served.gateway.health.overload.problem = SLOWED
-    async with served.http.get(f"{served.url}/readyz") as response:
-        assert (response.status, await response.text()) == (200, f"ready\n{SLOWED}\n")
+async def test_recorder_that_only_polls_less_often_is_ready_and_says_so() -> None:
+    overload = Overload()
+    overload.problem = SLOWED
+    assert RecorderHealth({}, overload).report() == (True, [SLOWED])
 
 
-async def test_overloaded_gateway_is_not_ready_unless_observing_is_excluded(served: Served) -> None:
-    served.gateway.health.overload.problem = OVERLOADED
-    async with served.http.get(f"{served.url}/readyz") as response:
-        assert (response.status, await response.text()) == (503, f"{OVERLOADED}\n")
-    assert OVERLOADED not in served.gateway.health.report(["observing"])[1]
+async def test_overloaded_recorder_is_not_ready_unless_observing_is_excluded() -> None:
+    overload = Overload()
+    overload.problem = OVERLOADED
+    health = RecorderHealth({}, overload)
+    assert health.report() == (False, [OVERLOADED])
+    assert health.report(["observing"]) == (True, [])

@@ -1,8 +1,9 @@
 """What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
 
 import asyncio
+import random
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC
 from functools import partial
 from pathlib import Path
@@ -23,6 +24,9 @@ from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
+from helios_gateway.backend import Extras, Stream, StreamMessage
+from helios_gateway.config.schema import ClusterSettings
+from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
@@ -30,6 +34,7 @@ _MAX_EVENTS: Final = 1_000
 """How many events about incidents are read from the recording."""
 MAX_INCIDENTS: Final = 50
 _WATCH_PERIOD_S: Final = 1.0
+_PROTOCOL: Final = "helios-overview"
 
 
 _Key = tuple[str, int]
@@ -159,10 +164,48 @@ def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
     return [step._asdict() for step in steps]
 
 
+class OverviewStream(Stream):
+    """The messages of the web page. `describe` returns its data; None if there is none yet."""
+
+    needs_live_data = False
+
+    def __init__(self, describe: Callable[[], dict[str, Any] | None]) -> None:
+        self._describe = describe
+        self._advice: object = None
+        """The advice that all open pages have."""
+
+    def __str__(self) -> str:
+        return "the web page"
+
+    def choose_protocol(self, offered: Sequence[str]) -> str:
+        """Return the page's subprotocol, if it is offered."""
+        return _PROTOCOL if _PROTOCOL in offered else ""
+
+    def first_message(self) -> StreamMessage:
+        """Return all data."""
+        self._advice = None
+        return StreamMessage(self, "overview", self._describe())
+
+    def periodic_message(self) -> StreamMessage:
+        """Return the data also if nothing has changed, or a calm cluster would look like a silent gateway."""
+        overview = self._describe()
+        if overview is not None:
+            # The advice is most of the message, and rarely changes.
+            before, self._advice = self._advice, overview["advice"]
+            if before == self._advice:
+                del overview["advice"]
+        return StreamMessage(self, "overview", overview)
+
+
 class WatchedSimulation(SimulatedCluster):
     """A simulated cluster that also computes its overview."""
 
-    _monitor: "_SimulationMonitor | None" = None
+    def __init__(
+        self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float = 1.0, description: str = ""
+    ) -> None:
+        super().__init__(simulation, now_ns=now_ns, speed=speed, description=description)
+        self.extras = Extras(streams=[OverviewStream(self.overview)])
+        self._monitor: _SimulationMonitor | None = None
 
     async def run(self) -> None:
         """Advance the simulation until cancelled. It is always watched, so that a page has its earlier incidents."""
@@ -199,3 +242,12 @@ class _SimulationMonitor:
     def _fold(self, observation: Observation) -> None:
         self._state, events = fold(self._state, observation)
         self._overview.add(events)
+
+
+def simulate(settings: ClusterSettings) -> WatchedSimulation:
+    """Return the cluster that the configuration describes."""
+    seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
+    # The port serves node1, and only a leader has latencies to show.
+    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1")
+    description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
+    return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)

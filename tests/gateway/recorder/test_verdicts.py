@@ -17,8 +17,8 @@ from helios_desktop.core.model.incident import Fault
 from helios_desktop.core.model.report import Role
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
-from helios_gateway.metrics.verdicts import DESCRIPTIONS
-from helios_gateway.readiness import Check, ClusterReadiness
+from helios_gateway.recorder.readiness import Check, ClusterReadiness
+from helios_gateway.recorder.verdicts import DESCRIPTIONS, verdict_metrics
 from tests.core.cluster.incidents.builders import incident_of
 from tests.programs import find_server, missing, skip_unless_ci
 
@@ -37,8 +37,8 @@ DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEA
 
 
 def exposition(readiness: ClusterReadiness, name: str = "orders") -> str:
-    gauges = Gauges({"a": 1}, 1, {}, is_ready=True, clusters={name: readiness})
-    return Exposition(Metrics(), lambda: gauges).text("")[0].decode()
+    gauges = Gauges({"a": 1}, 1, {}, is_ready=True)
+    return Exposition(Metrics(), lambda: gauges, lambda: verdict_metrics({name: readiness})).text("")[0].decode()
 
 
 def samples(readiness: ClusterReadiness) -> list[Any]:

@@ -1,0 +1,196 @@
+"""Where a monitor's observations come from: from its own sessions, or from a gateway that passes on its own.
+
+A monitor begins with a `DirectFeed`. A checkpoint from the gateway (`relay.py`) replaces that with a `RelayedFeed`, and
+a message of a single node brings it back.
+"""
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final, Protocol
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
+from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
+from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.observation import (
+    RECEIVING,
+    Cause,
+    ClockChange,
+    Kind,
+    Observation,
+    connection_change,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import Clock, shifted
+
+MAX_BATCH: Final = 64
+"""Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
+CLOCK_JUMP_NS: Final = 2 * NS
+"""A smaller correction of the clock needs no event and no new run of the recording."""
+_CLOCK_NOISE_NS: Final = NS // 10
+
+_log = logging.getLogger(__name__)
+
+
+class FeedOwner(Protocol):
+    """What a feed needs of its `Monitor`."""
+
+    clock: Clock
+    feed: "Feed"
+
+    @property
+    def state(self) -> ClusterState:
+        """The current state."""
+
+    @property
+    def series(self) -> SeriesStore:
+        """The data of the graphs."""
+
+    def apply(self, *observations: Observation) -> None:
+        """Fold and record observations."""
+
+    def fail(self, error: Exception) -> None:
+        """Stop with an error."""
+
+    def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: int) -> None:
+        """Continue with another state."""
+
+    def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
+        """Adopt the state of a gateway."""
+
+    def fetch_missing_history(self) -> None:
+        """Fetch what that gateway has recorded before, if that is due."""
+
+
+class DirectFeed:
+    """Applies what the monitor's own sessions observe, by this machine's clock."""
+
+    is_cut_off = False
+
+    def __init__(self, owner: FeedOwner) -> None:
+        self._owner = owner
+        self._pending: list[Observation] = []
+
+    def on_observation(self, observation: Observation) -> None:
+        """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
+        self._pending.append(observation)
+        if observation.kind is not Kind.FRAME or len(self._pending) >= MAX_BATCH:
+            self._flush()
+        elif len(self._pending) == 1:
+            asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
+
+    def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
+        """Hand over to a `RelayedFeed` at a checkpoint. Observations mean nothing without one."""
+        if isinstance(message, Checkpoint):
+            self._flush()
+            _continue_from(message, self._owner)
+
+    def prepare_tick(self) -> bool:
+        """Adopt a correction of this machine's clock, and return True: the monitor makes its own ticks."""
+        clock, owner = self._owner.clock, self._owner
+        now_ns = clock.now_ns()
+        by_ns = clock.wall_ns() - now_ns  # sleep is no correction: the steady clock counts it too
+        if abs(by_ns) < _CLOCK_NOISE_NS:
+            return True
+        self._flush()
+        clock.shift_ns += by_ns
+        if abs(by_ns) < CLOCK_JUMP_NS:
+            clock.min_time_ns = owner.state.now_ns
+            return True
+        _log.warning("this machine's clock was set by %.1f s", by_ns / NS)
+        clock.min_time_ns = 0
+        owner.series.shift(by_ns / NS)
+        owner.replace_projection(shifted(owner.state, by_ns), owner.series, now_ns)
+        owner.apply(tick(clock.now_ns(), ClockChange(by_ns)))
+        return True
+
+    def _flush(self) -> None:
+        pending, self._pending = self._pending, []
+        self._owner.apply(*pending)
+
+    def _flush_at_end_of_turn(self) -> None:
+        try:
+            self._flush()
+        except Exception as error:  # noqa: BLE001 - the monitor raises it
+            self._owner.fail(error)
+
+
+class RelayedFeed:
+    """Applies what a gateway observes, ticks included, by the gateway's clock. Each checkpoint begins a new feed.
+
+    is_cut_off: the connection to the gateway is lost. What happens here meanwhile is not recorded
+    """
+
+    def __init__(self, owner: FeedOwner) -> None:
+        self.is_cut_off = False
+        self._owner = owner
+        self._held: Checkpoint | None = None
+
+    def on_observation(self, observation: Observation) -> None:
+        """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""
+        owner = self._owner
+        if observation.kind is Kind.TICK:
+            owner.apply(observation)
+        elif observation.kind is Kind.FRAME:
+            # The gateway no longer relays: it sends the messages of one node.
+            owner.feed = DirectFeed(owner)
+            owner.replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), owner.state.now_ns)
+            owner.feed.on_observation(observation)
+        elif observation.kind is Kind.CONNECTION and (change := connection_change(observation)).phase not in RECEIVING:
+            self.is_cut_off = True
+            if change.cause is Cause.REFUSED:
+                # This gateway is down. From a member's own address, it would mean that the member has stopped.
+                change = replace(change, cause=Cause.UNREACHABLE)
+            names = owner.state.observers or (observation.observer,)
+            epoch, at_ns = observation.epoch, observation.received_ns
+            owner.apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
+
+    def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
+        """Apply a message of the gateway."""
+        owner = self._owner
+        if isinstance(message, Checkpoint) and self.is_cut_off:
+            # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
+            self._held = message
+        elif isinstance(message, Checkpoint):
+            _continue_from(message, owner)
+        elif message and self._held is not None:
+            held, self._held = self._held, None
+            _continue_from(held, owner)
+            owner.feed.on_relayed(message)
+        elif message and not self.is_cut_off:
+            owner.apply(*message)
+            # All ages are relative to the gateway's clock, if it differs.
+            by_ns = owner.state.now_ns - owner.clock.now_ns()
+            if abs(by_ns) > CLOCK_JUMP_NS:
+                owner.clock.shift_ns += by_ns
+            owner.fetch_missing_history()
+
+    def prepare_tick(self) -> bool:
+        """Return whether the monitor must make its own ticks, because those of the gateway do not arrive."""
+        return self.is_cut_off
+
+
+Feed = DirectFeed | RelayedFeed
+
+
+def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
+    """Adopt the state of another process, with a new feed. An invalid one is logged, and changes nothing."""
+    try:
+        if checkpoint.fold == FOLD_VERSION:
+            state, series = restore_checked(checkpoint.state, FOLD_VERSION), restore_series((checkpoint.samples,))
+        else:
+            state, series = restore_foreign(checkpoint.state), SeriesStore()
+            with suppress(SamplesError):  # if their format has changed, the graphs begin now
+                series = restore_series((checkpoint.samples,))
+    except (CheckpointError, SamplesError) as error:
+        _log.error("the recorder's checkpoint is invalid: %s", error)
+        return
+    owner.continue_from(state, series)
+    owner.feed = RelayedFeed(owner)
