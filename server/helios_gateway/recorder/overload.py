@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import math
+import time
 from statistics import mean, median_low
 from typing import Final
 
@@ -18,6 +19,8 @@ _LATE_S: Final = 0.05
 _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
 """Changes the number of polls by about a sixth."""
+_ROOM: Final = 0.7
+"""Below this share of a core, two more steps fit. That many are taken before the first has its effect."""
 _STEP_DOWN_S: Final = 5.0
 _FIRST_HOLD_S: Final = 10.0
 _MAX_HOLD_S: Final = 640.0
@@ -45,6 +48,7 @@ class Overload:
         self.problem = ""
         self._delays_s: list[float] = []
         self._now_s = self._held_until_s = 0.0
+        self._began_s = self._cpu_s = 0.0
         self._lowered_s = -math.inf
         self._hold_s = _FIRST_HOLD_S
 
@@ -52,22 +56,25 @@ class Overload:
         """Measure until cancelled."""
         loop = asyncio.get_running_loop()
         while True:
-            due_s = loop.time() + _PERIOD_S
+            due_s, cpu_s = loop.time() + _PERIOD_S, time.process_time()
             await asyncio.sleep(_PERIOD_S)
-            self.add(max(0.0, loop.time() - due_s))
+            self.add(max(0.0, loop.time() - due_s), time.process_time() - cpu_s)
 
-    def add(self, delay_s: float) -> None:
-        """Count that the next timer was this late, and log if the problem changes."""
+    def add(self, delay_s: float, cpu_s: float) -> None:
+        """Count how late the next timer was, and the CPU time since the last one. Log if the problem changes."""
+        self._cpu_s += cpu_s
         self._now_s += _PERIOD_S + delay_s
         # A loop that is very late takes few samples, so each counts for the periods that it has missed.
         self._delays_s += [delay_s] * min(1 + int(delay_s / _PERIOD_S), _SAMPLES // 4)
         if len(self._delays_s) < _SAMPLES:
             return
         delays_s, self._delays_s, before = self._delays_s, [], self.problem
+        has_room = self._cpu_s < _ROOM * (self._now_s - self._began_s)
+        self._began_s, self._cpu_s = self._now_s, 0.0
         if (usual_s := median_low(delays_s)) > _LATE_S:
             self._raise_level(1 if usual_s > _VERY_LATE_S else _STEP)
         elif mean(delays_s) < _LATE_S / 2:
-            self._lower_level()
+            self._lower_level(has_room=has_room)
         if self.problem != before:
             _log.warning(self.problem or CAUGHT_UP)
 
@@ -80,10 +87,13 @@ class Overload:
         self.problem = OVERLOADED if self.throttle.level == MAX_LEVEL else SLOWED
         self.throttle.level = min(self.throttle.level + step, MAX_LEVEL)
 
-    def _lower_level(self) -> None:
+    def _lower_level(self, *, has_room: bool) -> None:
         level = self.throttle.level
-        if level and self._now_s >= self._held_until_s:
-            self.throttle.level -= _STEP
+        # A burst, such as the handshakes at the start, raises the level far beyond what is needed afterwards. But
+        # after a failed attempt, free CPU time proves nothing: other programs may be what limits this one.
+        is_quick = has_room and self._hold_s == _FIRST_HOLD_S
+        if level and (is_quick or self._now_s >= self._held_until_s):
+            self.throttle.level -= 2 * _STEP if is_quick and level > CALM_LEVELS else _STEP
             self._lowered_s = self._now_s
             # Clusters in trouble are usually few, and get their pace back quickly.
             self._held_until_s = self._now_s + (0 if level > CALM_LEVELS else _STEP_DOWN_S)
