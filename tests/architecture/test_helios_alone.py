@@ -1,0 +1,54 @@
+"""The Helios monitor needs neither etcd nor the recorder: a copy of the project without them still does its work."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+ROOT: Final = Path(__file__).parents[2]
+PARTS: Final = ("helios_desktop/etcd", "server/helios_gateway/recorder")
+REGISTRATIONS: Final = {"helios_desktop/plugins.py": r"\bETCD\b", "server/helios_gateway/plugins.py": "open_recorder"}
+"""The files in which these parts join the program, each with what marks their lines."""
+MAX_LINES: Final = 4
+
+
+def copy_without_parts(copy: Path) -> None:
+    for folder in ("helios_desktop", "server", "resources", "tests", "packaging", "docs"):
+        shutil.copytree(ROOT / folder, copy / folder, ignore=shutil.ignore_patterns("__pycache__", "*.xz"))
+    shutil.copy(ROOT / "pyproject.toml", copy)
+    for part in PARTS:
+        shutil.rmtree(copy / part)
+    for name, mark in REGISTRATIONS.items():
+        lines = (copy / name).read_text("utf-8").splitlines(keepends=True)
+        kept = [line for line in lines if not re.search(mark, line)]
+        assert 0 < len(lines) - len(kept) <= MAX_LINES
+        (copy / name).write_text("".join(kept), "utf-8")
+
+
+def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_path: Path) -> None:
+    pytest.importorskip("PySide6")
+    copy_without_parts(tmp_path)
+    paths = os.pathsep.join(str(tmp_path / folder) for folder in (".", "server", "resources"))
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}
+
+    def run(*arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, *arguments]
+        return subprocess.run(
+            command, cwd=tmp_path, env=environment | {"PYTHONPATH": paths}, capture_output=True, encoding="utf-8"
+        )
+
+    for package in ("helios_desktop.etcd", "helios_gateway.recorder"):
+        assert "ModuleNotFoundError" in run("-c", f"import {package}").stderr
+    for program in (("helios_desktop", "--help"), ("helios_gateway", "--check-config")):
+        started = run("-m", *program)
+        assert started.returncode == 0, started.stderr
+    tested = run("-m", "pytest", "-q", "-x", "tests/qt/app/test_four_uses.py")
+    assert tested.returncode == 0, tested.stdout
+    assert "skipped" not in tested.stdout
