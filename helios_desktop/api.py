@@ -247,4 +247,4 @@ async def _wait_until_connected(monitor: Monitor) -> None:
     finally:
         remove_listener()
     if first.failure is not None:
-        raise ConnectError(first.failure.sentence)
+        raise ConnectError(first.failure.summary)

@@ -36,8 +36,8 @@ MEANINGS: Final = {
 class CommandError(Exception):
     """The command cannot continue. The message is a sentence for the user, without secrets."""
 
-    def __init__(self, code: ExitCode, sentence: str) -> None:
-        super().__init__(sentence)
+    def __init__(self, code: ExitCode, message: str) -> None:
+        super().__init__(message)
         self.code = code
 
 

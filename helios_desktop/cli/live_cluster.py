@@ -24,8 +24,8 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.meta import quality_lines
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text, size_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
@@ -63,11 +63,11 @@ Listener = Callable[[Observation, tuple[Event, ...]], None]
 
 @dataclass(frozen=True)
 class LiveCluster:
-    """A cluster, and how to create its monitor, which passes all it receives to a recorder if there is one."""
+    """A cluster, and how to create its monitor, which passes all it receives to an appender if there is one."""
 
     config: ClusterConfig
     now_ns: Callable[[], int]
-    make_monitor: Callable[[Recorder | None], Monitor]
+    make_monitor: Callable[[JournalAppender | None], Monitor]
 
 
 @asynccontextmanager
@@ -90,12 +90,12 @@ async def open_cluster(
         config = given if since_ns is None else await _read_past(given, since_ns, tasks, sys.stderr)
         now_ns = make_clock()
 
-        def make_monitor(recorder: Recorder | None) -> Monitor:
+        def make_monitor(appender: JournalAppender | None) -> Monitor:
             monitor = Monitor(
                 config,
                 now_ns=now_ns,
                 rng=random.SystemRandom(),
-                recorder=recorder,
+                appender=appender,
                 wall_ns=time.time_ns,
                 folder=journal_folder(),
             )
@@ -128,9 +128,9 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
     settings, mistakes = file.read()
     if not channels_of(settings.alerts):
-        sentence = f"No alert webhook or command is configured. Set one in the [alerts] section of {file.path}."
+        message = f"No alert webhook or command is configured. Set one in the [alerts] section of {file.path}."
         lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in mistakes]
-        raise CommandError(ExitCode.FAILURE, " ".join([sentence, *lines]))
+        raise CommandError(ExitCode.FAILURE, " ".join([message, *lines]))
     return settings.alerts
 
 
@@ -197,7 +197,7 @@ class Watch:
                 self.stop(_failed(first_connection.failure))
             elif first_connection.outage is not None and first_connection.outage is not known_outage:
                 others = ", including the members that were found earlier" if self._monitor.knows_members else ""
-                self._report(f"{first_connection.outage.sentence} Still trying{others}.")
+                self._report(f"{first_connection.outage.summary} Still trying{others}.")
         elif not was_established:
             self._monitor.config = replace(self._monitor.config, is_unattended=True)
             self._on_connected()
@@ -285,7 +285,7 @@ def exit_code_for(cause: Cause) -> ExitCode:
 
 
 def _failed(failure: ConnectionFailure) -> CommandResult:
-    return CommandResult(StopReason.FAILED, CommandError(_EXIT_CODES[failure.kind], failure.sentence))
+    return CommandResult(StopReason.FAILED, CommandError(_EXIT_CODES[failure.kind], failure.summary))
 
 
 async def print_live(

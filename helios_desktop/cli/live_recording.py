@@ -9,8 +9,8 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import EventCounters, LiveCluster, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.journal.writer_thread import Opening
@@ -73,21 +73,21 @@ async def record_live(
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
     or if the first connection fails. If an outage lasts to the end, the file stays, and the result has the error.
     """
-    recorder = Recorder(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
-    match await recorder.open():
+    appender = JournalAppender(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
+    match await appender.open():
         case Opening.BUSY:
             raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")
         case Opening.FAILED:
-            problem = recorder.status.problem
-            await recorder.close()
+            problem = appender.status.problem
+            await appender.close()
             remove(path)
             remove_lock(path)
             advice = hint if is_supported() else UnsupportedSqliteError.ADVICE
             raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
         case Opening.RECORDING:
             pass
-    monitor = cluster.make_monitor(recorder)
-    progress = _RecordingProgress(recorder, cluster.now_ns, err)
+    monitor = cluster.make_monitor(appender)
+    progress = _RecordingProgress(appender, cluster.now_ns, err)
     duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
     connected = f"connected; recording {duration}"
     watch = Watch(monitor, progress.print_message, on_connected=lambda: progress.print_message(connected))
@@ -107,16 +107,16 @@ async def record_live(
     if result.error is not None and not watch.has_seen_outage:
         remove(path)
         raise result.error
-    status = recorder.status
+    status = appender.status
     return RecordingResult(result, counters.summary(), lost, status.problem, status.set_aside)
 
 
 class _RecordingProgress:
     """Shows the counters once per second on a terminal, and a message when the disk fails or works again."""
 
-    def __init__(self, recorder: Recorder, now_ns: Callable[[], int], err: TextIO) -> None:
+    def __init__(self, appender: JournalAppender, now_ns: Callable[[], int], err: TextIO) -> None:
         self.line = ProgressLine(err)
-        self._recorder = recorder
+        self._appender = appender
         self._now_ns = now_ns
         self._since_ns = now_ns()
         self._err = err
@@ -129,10 +129,10 @@ class _RecordingProgress:
         self._observations += 1
         self._events += len(events)
 
-    def print_message(self, sentence: str) -> None:
+    def print_message(self, message: str) -> None:
         """Write a message on a line of its own."""
         self.line.clear()
-        print_message(self._err, sentence)
+        print_message(self._err, message)
         self._err.flush()
 
     async def run(self) -> None:
@@ -142,7 +142,7 @@ class _RecordingProgress:
             await asyncio.sleep(PROGRESS_INTERVAL_S)
 
     def _update(self) -> None:
-        status = self._recorder.status
+        status = self._appender.status
         if status.problem != self._problem:
             self._problem = status.problem
             self.print_message(

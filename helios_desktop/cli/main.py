@@ -98,7 +98,7 @@ class _Program(click.Group):
         """Run the command, and return its exit code. An error is logged, and printed as one sentence."""
         # Recordings and exports describe a cluster. A chmod after creation would leave them readable for a moment.
         os.umask(0o077)
-        reporter = ErrorReporter(lambda sentence: print_message(sys.stderr, sentence))
+        reporter = ErrorReporter(lambda message: print_message(sys.stderr, message))
         with logging_to(log_path(), ctx.meta[LOG_LEVEL]), reporter.installed():
             _log.info("%s started", ctx.command_path)
             try:

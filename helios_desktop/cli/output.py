@@ -80,9 +80,9 @@ def json_text(value: object, stream: TextIO) -> str:
     return text if is_utf_8(stream) else json.dumps(msgspec.json.decode(text))
 
 
-def print_message(stream: TextIO, sentence: object) -> None:
+def print_message(stream: TextIO, message: object) -> None:
     """Write a message of the program, which is not part of the command's output, to standard error."""
-    stream.write(f"helios-desktop: {sentence}\n")
+    stream.write(f"helios-desktop: {message}\n")
 
 
 def print_ending(stream: TextIO, result: CommandResult) -> None:

@@ -97,7 +97,7 @@ async def open_cluster_config(source: GivenSource) -> AsyncIterator[ClusterConfi
             yield demo.config()
     else:
         secrets = Secrets()
-        secrets.say = partial(print_message, sys.stderr)
+        secrets.warn = partial(print_message, sys.stderr)
         config = await source.resolve(SavedClusters(), secrets)
         if config.skips_verify:
             print_message(sys.stderr, f"Warning: {NOT_VERIFIED}")

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import unreadable
 from helios_desktop.core.model.event_filter import EventFilter
@@ -165,10 +165,10 @@ class Navigator(QObject):
         if live is not None and any(lasting.key == incident.key for lasting in live.state.open_incidents):
             self.go_live()
             self._open(ShownIncident(incident))
-        elif (latest := latest_version(incident, source)).until_ns is not None or source.history is None:
+        elif (latest := latest_version(incident, source)).until_ns is not None or source.recording_path is None:
             self._open(ShownIncident(latest, is_past=True))
         else:
-            self._read(partial(self._open_with_end, source.history, latest))
+            self._read(partial(self._open_with_end, source.recording_path, latest))
 
     def open_worst_incident(self) -> None:
         """Show the most severe incident of the file, unless the user moves first."""
@@ -206,8 +206,10 @@ class Navigator(QObject):
         self._go(transitions.with_incident(self._shown, shown))
         self.incident_opened.emit()
         if shown.is_past and (source := self.source) is not None:
-            story = incident_story(shown.incident, replace(source.state, open_incidents=()), None, shown.last_ns)
-            self._read(partial(self._seek_recorded, story.range_ns[1]))
+            description = describe_incident(
+                shown.incident, replace(source.state, open_incidents=()), None, shown.last_ns
+            )
+            self._read(partial(self._seek_recorded, description.range_ns[1]))
 
     # Reading files
 
@@ -227,7 +229,7 @@ class Navigator(QObject):
 
     async def _run(self, step: Callable[[], Awaitable[None]]) -> None:
         source = self.source
-        log, path = (None, None) if source is None else (source.log, source.history)
+        log, path = (None, None) if source is None else (source.log, source.recording_path)
         try:
             await step()
         except EmptyError:
@@ -237,9 +239,9 @@ class Navigator(QObject):
         if isinstance(replay := self.source, Replay):
             self.moved.emit(replay.log is not log)
 
-    def _fail(self, sentence: str) -> None:
+    def _fail(self, message: str) -> None:
         if self._is_wanted:
-            self.failed.emit(sentence)
+            self.failed.emit(message)
 
     async def _seek(self, at_ns: int) -> None:
         source = self.source
@@ -247,8 +249,8 @@ class Navigator(QObject):
             if self.live is not None:
                 await source.refresh_end()
             await source.seek(at_ns)
-        elif source is not None and source.history is not None:
-            replay = await open_replay(source.history, source.config, at_ns)
+        elif source is not None and source.recording_path is not None:
+            replay = await open_replay(source.recording_path, source.config, at_ns)
             if self._is_wanted:
                 self._set(transitions.with_journal(self._shown, replay))
             else:
@@ -275,7 +277,7 @@ class Navigator(QObject):
 
     async def _open_worst(self, replay: Replay) -> None:
         every = EventFilter(types=INCIDENT_TYPES)
-        rows = await in_thread(partial(read_incident_rows, replay.history, every, _MAX_EVENTS, is_latest=True))
+        rows = await in_thread(partial(read_incident_rows, replay.recording_path, every, _MAX_EVENTS, is_latest=True))
         if not self._is_wanted or self._next is not None:
             return
         if rows:

@@ -193,4 +193,4 @@ def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
 
 
 def _is_journal_of(replay: Replay, live: Live) -> bool:
-    return live.monitor is not None and live.monitor.history == replay.history
+    return live.monitor is not None and live.monitor.recording_path == replay.recording_path

@@ -6,7 +6,7 @@ from typing import Final
 
 from PySide6.QtCore import QObject, QSettings, QTimer, Signal
 
-from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
@@ -55,8 +55,8 @@ class ViewContext(QObject):
     """The user has added, changed or deleted a bookmark."""
     incident_changed = Signal()
     """The window shows another incident, or none."""
-    story_changed = Signal()
-    """`story` has changed, as it does each second while the incident lasts."""
+    description_changed = Signal()
+    """`description` has changed, as it does each second while the incident lasts."""
 
     def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
@@ -67,8 +67,8 @@ class ViewContext(QObject):
         self.navigator.setParent(self)
         self.navigator.changed.connect(self._follow)
         self._node: str | None = None
-        self._story: IncidentStory | None = None
-        self._is_story_past = False
+        self._description: IncidentDescription | None = None
+        self._is_description_past = False
         self._zone = reload_time_zone()
         zone_timer = QTimer(self)
         zone_timer.timeout.connect(self._follow_zone)
@@ -168,26 +168,26 @@ class ViewContext(QObject):
     @property
     def incident(self) -> Incident | None:
         """The incident that the window shows. Compare incidents by their `key`."""
-        return None if self._story is None else self._story.incident
+        return None if self._description is None else self._description.incident
 
     @property
-    def story(self) -> IncidentStory | None:
-        """The story of that incident."""
-        return self._story
+    def description(self) -> IncidentDescription | None:
+        """The description of that incident."""
+        return self._description
 
     @property
     def is_past_incident(self) -> bool:
         """Whether the window shows the period of an incident that is over, and not the cluster at one time."""
         return self.navigator.incident is not None and self.navigator.incident.is_past
 
-    def show_story(self, story: IncidentStory | None) -> None:
-        """Set the story of the navigator's incident, or of the headline's."""
-        before, was_past, is_past = self._story, self._is_story_past, self.is_past_incident
-        self._story, self._is_story_past = story, is_past
-        if (story and story.incident.key, is_past) != (before and before.incident.key, was_past):
+    def show_description(self, description: IncidentDescription | None) -> None:
+        """Set the description of the navigator's incident, or of the headline's."""
+        before, was_past, is_past = self._description, self._is_description_past, self.is_past_incident
+        self._description, self._is_description_past = description, is_past
+        if (description and description.incident.key, is_past) != (before and before.incident.key, was_past):
             self.incident_changed.emit()
-        if (story, is_past) != (before, was_past):
-            self.story_changed.emit()
+        if (description, is_past) != (before, was_past):
+            self.description_changed.emit()
 
     @property
     def state(self) -> ClusterState:
@@ -244,6 +244,6 @@ def _is_same_cluster(source: ClusterSource, other: ClusterSource | None) -> bool
     """A live cluster and its replay have the same file, and so has a cluster after signing in again."""
     return (
         other is not None
-        and source.history == other.history
-        and (source.history is not None or source.config == other.config)
+        and source.recording_path == other.recording_path
+        and (source.recording_path is not None or source.config == other.config)
     )

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -67,10 +67,10 @@ class ScriptedMonitor(Monitor):
         script: Sequence[Observation],
         topics: frozenset[Topic],
         gateways: str,
-        recorder: Recorder | None = None,
+        appender: JournalAppender | None = None,
     ) -> None:
         config = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"), topics=topics)
-        super().__init__(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+        super().__init__(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
         self._script = script
         self.has_played = asyncio.Event()
 
@@ -105,8 +105,8 @@ def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> Scripted
         Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
     ]
 
-    def make_monitor(recorder: Recorder | None) -> Monitor:
-        monitor = ScriptedMonitor(observations, ALL_TOPICS, gateways, recorder)
+    def make_monitor(appender: JournalAppender | None) -> Monitor:
+        monitor = ScriptedMonitor(observations, ALL_TOPICS, gateways, appender)
         object.__setattr__(cluster, "monitor", monitor)
         return monitor
 

@@ -65,7 +65,7 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
     @asynccontextmanager
     async def open_cluster(source: GivenSource, **options: bool) -> AsyncIterator[object]:
         seen.extend([source, options])
-        yield SimpleNamespace(make_monitor=lambda _recorder: None)
+        yield SimpleNamespace(make_monitor=lambda _appender: None)
 
     async def body(*arguments: object, **_streams: object) -> int:
         seen.extend(arguments)

@@ -24,9 +24,9 @@ from helios_desktop.cli.recordings import SAVE_ERRORS, extent_of, resolve_range
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal import database
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind

@@ -62,8 +62,8 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     await replay.close()
     assert not warning
     assert "earlier version" in replay.remarks[-1]
-    assert plain_facts(replay.history) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
-    assert api.read_recording(replay.history).incidents
+    assert plain_facts(replay.recording_path) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
+    assert api.read_recording(replay.recording_path).incidents
     assert path.read_bytes() == before
 
 
@@ -73,7 +73,7 @@ async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, 
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}
     replay, _warning = await Opener(release).open(path, 0)
-    assert replay.history == path
+    assert replay.recording_path == path
     seen = set[tuple[str, int]]()
     with opened(path) as reader:
         for percent in (*range(0, 101, 2), 50):  # plays, and then jumps

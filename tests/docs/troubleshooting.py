@@ -120,7 +120,7 @@ def troubleshooting_page() -> str:
     """Return the page."""
     parts = [HEAD]
     for title, (text, causes) in GROUPS.items():
-        rows = "\n".join(f"| {each.sentence} | {each.next_step} |" for each in (explain(cause, "") for cause in causes))
+        rows = "\n".join(f"| {each.summary} | {each.next_step} |" for each in (explain(cause, "") for cause in causes))
         parts.append(
             f"## {title}\n\n{text}\n\n".replace("\n\n\n\n", "\n\n") + f"| message | what to do |\n|---|---|\n{rows}\n"
         )

@@ -35,7 +35,7 @@ def test_unknown_host(shell: Shell) -> None:
     done = shell.run("tail", "https://no-such-host.invalid:8443", "--user", "admin")
     explanation = explain(Cause.UNKNOWN_HOST, "")
     line = sentence_of(done, 3)
-    assert explanation.sentence[:-1] in line
+    assert explanation.summary[:-1] in line
     assert explanation.next_step in line
 
 
@@ -44,7 +44,7 @@ def test_connection_refused(shell: Shell) -> None:
     with socket.socket() as held:
         held.bind(("127.0.0.1", 0))  # in use, but not listening
         done = shell.run("tail", f"localhost:{held.getsockname()[1]}", "--user", "admin")
-    assert explain(Cause.REFUSED, "").sentence[:-1] in sentence_of(done, 3)
+    assert explain(Cause.REFUSED, "").summary[:-1] in sentence_of(done, 3)
 
 
 @pytest.mark.slow
@@ -57,19 +57,19 @@ def test_tls_to_a_plain_port(shell: Shell, gateway: str) -> None:
 def test_wrong_password(shell: Shell, gateway: str) -> None:
     shell.environment = {"HELIOS_PASSWORD": "wrong"}
     done = shell.run("tail", gateway, "--user", "admin")
-    assert explain(Cause.BAD_CREDENTIALS, "").sentence[:-1] in sentence_of(done, 4)
+    assert explain(Cause.BAD_CREDENTIALS, "").summary[:-1] in sentence_of(done, 4)
 
 
 def test_missing_admin_role(shell: Shell, gateway: str) -> None:
     shell.environment = VIEWER
     done = shell.run("tail", gateway, "--user", "viewer")
-    assert explain(Cause.NOT_ADMIN, "").sentence[:-1] in sentence_of(done, 5)
+    assert explain(Cause.NOT_ADMIN, "").summary[:-1] in sentence_of(done, 5)
 
 
 def test_not_a_helios_server(shell: Shell, other_web_server: str) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", other_web_server, "--user", "admin")
-    assert explain(Cause.INTERCEPTED, "").sentence[:-1] in sentence_of(done, 3)
+    assert explain(Cause.INTERCEPTED, "").summary[:-1] in sentence_of(done, 3)
 
 
 def test_wrong_path(shell: Shell, gateway: str) -> None:

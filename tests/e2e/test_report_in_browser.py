@@ -14,8 +14,8 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
@@ -67,12 +67,14 @@ async def record_an_election(path: Path) -> str:
     """Record the demo until its leader was stopped, replaced and started again. Return the name of that node."""
     now = make_clock()
     async with embedded_gateway(seed=11, speed=10) as gateway:
-        recorder = Recorder(path, RecorderRun(now(), "0.1.0", FOLD_VERSION, {"cluster": "Demo", "environment": "DEMO"}))
-        await recorder.open()
+        appender = JournalAppender(
+            path, RunInfo(now(), "0.1.0", FOLD_VERSION, {"cluster": "Demo", "environment": "DEMO"})
+        )
+        await appender.open()
         credentials = Credentials(gateway.username, gateway.password)
         address, members = parse_address(gateway.url), gateway.members()
         target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
-        monitor = Monitor(target, now_ns=now, rng=random.Random(1), recorder=recorder)
+        monitor = Monitor(target, now_ns=now, rng=random.Random(1), appender=appender)
         demo = Demo(monitor)
         watching = asyncio.create_task(monitor.run())
         access = DemoClient(gateway.url, gateway.username, gateway.password)

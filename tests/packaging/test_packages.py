@@ -42,7 +42,7 @@ importlib.import_module = import_by_name
 sys.addaudithook(on_open)
 
 from helios_desktop.cli.terminal.app import TerminalView
-from helios_desktop.cli.terminal.moment import Moments
+from helios_desktop.cli.terminal.view_state import Moments
 from helios_desktop.cli.terminal.page import Choices
 from tests.cli.terminal.played import PlayedMonitor
 

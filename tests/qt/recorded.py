@@ -19,12 +19,12 @@ START_NS = 1_700_000_000_000_000_000
 class Recorded:
     """A `ClusterSource` of a file: a live one with a `log`, or a replay."""
 
-    def __init__(self, config: ClusterConfig, history: Path | None, log: EventLog | None = None) -> None:
+    def __init__(self, config: ClusterConfig, recording_path: Path | None, log: EventLog | None = None) -> None:
         self.config = config
         self.state = ClusterState()
         self.log = log or EventLog(1)
         self.series = SeriesStore()
-        self.history = history
+        self.recording_path = recording_path
         self.recording = None if log is None else RecordingStatus(is_recording=True)
 
     def now_ns(self) -> int:

@@ -4,11 +4,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.search import latest_events
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.qt.scene import NS, START_S, Story
@@ -24,16 +24,16 @@ Until = Callable[[Callable[[], bool]], Awaitable[None]]
 
 async def begin(path: Path, start_s: float = START_S) -> Story:
     """Record a cluster of which nothing is known yet."""
-    return Story(start_s=start_s, recorder=await open_recorder(path, start_s))
+    return Story(start_s=start_s, appender=await open_recorder(path, start_s))
 
 
-async def open_recorder(path: Path, start_s: float = START_S) -> Recorder:
+async def open_recorder(path: Path, start_s: float = START_S) -> JournalAppender:
     """Begin a journal at that time, or go on with it."""
     # From years ago, but kept.
-    run = RecorderRun(round(start_s * NS), "test", FOLD_VERSION, {"cluster": "Demo"})
-    recorder = Recorder(path, run, limits=lambda: RetentionLimits(age_s=100 * 365 * DAY_S))
-    await recorder.open()
-    return recorder
+    run = RunInfo(round(start_s * NS), "test", FOLD_VERSION, {"cluster": "Demo"})
+    appender = JournalAppender(path, run, limits=lambda: RetentionLimits(age_s=100 * 365 * DAY_S))
+    await appender.open()
+    return appender
 
 
 def go_on(story: Story, seconds: int, *, leader: str = "node1", term: int = 4, nodes: tuple[str, ...] = NODES) -> None:
@@ -75,7 +75,7 @@ async def journal(path: Path) -> Story:
 
 async def written(story: Story, until: Until) -> Path:
     """Wait until everything is on the disk, and return the path."""
-    path = story.monitor.history
+    path = story.monitor.recording_path
     assert path is not None
 
     def is_there() -> bool:

@@ -11,8 +11,8 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess,
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
     Cause,
@@ -45,8 +45,10 @@ START_S = 1_700_000_000
 class SpyMonitor(Monitor):
     """A monitor that does not run, and records its calls."""
 
-    def __init__(self, config: ClusterConfig, now_ns: Callable[[], int], recorder: Recorder | None = None) -> None:
-        super().__init__(config, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
+    def __init__(
+        self, config: ClusterConfig, now_ns: Callable[[], int], appender: JournalAppender | None = None
+    ) -> None:
+        super().__init__(config, now_ns=now_ns, rng=random.Random(1), appender=appender)
         self.asked: list[frozenset[Topic]] = []
         self.reconnects = 0
         self.disconnects = 0
@@ -68,7 +70,7 @@ class SpyMonitor(Monitor):
 class Story:
     """The messages of the gateways of one cluster, on a clock that the test moves; by default one, of the demo.
 
-    A `recorder` must be open, and its run must have begun at `start_s`.
+    A `appender` must be open, and its run must have begun at `start_s`.
     """
 
     def __init__(
@@ -77,12 +79,12 @@ class Story:
         name: str = "Demo",
         environment: str = "DEMO",
         start_s: float = START_S,
-        recorder: Recorder | None = None,
+        appender: JournalAppender | None = None,
     ) -> None:
         self.now_s = start_s
         gateways = tuple(parse_address(address) for address in addresses or ("http://127.0.0.1:8080",))
         config = ClusterConfig(name, gateways, Credentials("admin", "hush"), environment=environment)
-        self.monitor = SpyMonitor(config, lambda: self.now_ns, recorder)
+        self.monitor = SpyMonitor(config, lambda: self.now_ns, appender)
 
     @property
     def now_ns(self) -> int:

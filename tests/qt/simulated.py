@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.event_types import topic_of
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
@@ -21,8 +21,8 @@ STEPS_A_SECOND = 10
 class SimulatedStory:
     """Nothing happens by itself but load and snapshots: `run` lets time go by, `fault` does something to it."""
 
-    def __init__(self, *, seed: int = 7, nodes: int = 3, recorder: Recorder | None = None) -> None:
-        self.story = Story(recorder=recorder)
+    def __init__(self, *, seed: int = 7, nodes: int = 3, appender: JournalAppender | None = None) -> None:
+        self.story = Story(appender=appender)
         self.cluster = SimulatedCluster(
             Simulation(seed=seed, nodes=nodes, is_calm=True), now_ns=lambda: self.story.now_ns
         )

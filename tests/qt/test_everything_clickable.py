@@ -98,8 +98,8 @@ class Visit:
             case "incident":
                 navigator.open_incident(next(e.body for _, e in events if isinstance(e.body, Incident)))
             case "file":
-                assert monitor.history is not None
-                navigator.open_file(await open_replay(monitor.history, monitor.config, monitor.now_ns()))
+                assert monitor.recording_path is not None
+                navigator.open_file(await open_replay(monitor.recording_path, monitor.config, monitor.now_ns()))
             case "clusters":
                 navigator.toggle_all_clusters()
         (QApplication.focusWidget() or window).clearFocus()
@@ -204,7 +204,7 @@ async def dead_controls(
     """Give a function that clicks through states, and returns the controls that did nothing."""
     opened: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
-    cluster = GalleryCluster(*NODES, recorder=await open_recorder(tmp_path / "journal"), environment="DEMO")
+    cluster = GalleryCluster(*NODES, appender=await open_recorder(tmp_path / "journal"), environment="DEMO")
     await cluster.run(20)
     first = cluster.leader
     for fault in (Stop(first), Start(first)):

@@ -158,8 +158,8 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
         row = panel.rows.current
         return row.event if row else None, "" if shown is None else shown.type
 
-    assert story.monitor.history is not None
-    lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
+    assert story.monitor.recording_path is not None
+    lost, elected = (events_of(story.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change"))
     await click_event(window, lost, until)
     await until(lambda: chosen() == (lost, "leader_lost"))
     window.view.navigator.seek(story.now_ns - 30 * NS)
@@ -184,8 +184,8 @@ async def test_a_recording_without_anything_live_is_closed_instead(
     window: MainWindow, story: Story, tmp_path: Path
 ) -> None:
     show(window.view, None)
-    assert story.monitor.history is not None
-    window.view.navigator.open_file(await open_replay(story.monitor.history, story.monitor.config))
+    assert story.monitor.recording_path is not None
+    window.view.navigator.open_file(await open_replay(story.monitor.recording_path, story.monitor.config))
     assert window.panels.header.pause.text() == "Close recording"
     click(window.panels.header.pause)
     assert window.pages.currentWidget() is window.start_page
@@ -198,7 +198,7 @@ class SameJournal(SpyMonitor):
     journal: Path | None = None
 
     @property
-    def history(self) -> Path | None:
+    def recording_path(self) -> Path | None:
         """The journal."""
         return self.journal
 
@@ -208,7 +208,7 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     replaying: MainWindow, story: Story
 ) -> None:
     successor = SameJournal(story.monitor.config, lambda: story.now_ns)
-    successor.journal = story.monitor.history
+    successor.journal = story.monitor.recording_path
     replay = replay_of(replaying)
     cluster = replaying.view.navigator.cluster
     assert cluster is not None
@@ -242,7 +242,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
 
 @pytest.mark.slow
 async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
-    replay, strip = replay_of(replaying), replaying.panels.history
+    replay, strip = replay_of(replaying), replaying.panels.history_bar
     await until(lambda: "Leader" in strip.accessibleDescription())
     strip.setFocus()
     before_ns, span_ns = replay.now_ns(), strip.scale.span_ns
@@ -344,7 +344,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:
     host.error = "x.helios is no recording."
-    window.history_controller.open(tmp_path / "x.helios")
+    window.playback_controller.open(tmp_path / "x.helios")
     await until(lambda: window.panels.banner.text == host.error)
 
 
@@ -371,7 +371,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
-    path = replay_of(replaying).history
+    path = replay_of(replaying).recording_path
     await story.monitor.close_recording()
     spoil(path)
     replaying.view.navigator.seek(0)

@@ -18,12 +18,14 @@ from tests.qt.scene import Story
 
 def live_cluster(name: str) -> Live:
     cluster = OpenCluster(Story(name=name).monitor.config)
-    cluster.monitor = Mock(name=name, history=Path(f"{name}.journal"), state=f"state of {name}", now_ns=lambda: 7)
+    cluster.monitor = Mock(
+        name=name, recording_path=Path(f"{name}.journal"), state=f"state of {name}", now_ns=lambda: 7
+    )
     return Live(cluster, cluster.monitor)
 
 
 def replay(path: str) -> Replay:
-    return cast("Replay", Mock(name=path, history=Path(path)))
+    return cast("Replay", Mock(name=path, recording_path=Path(path)))
 
 
 A, B = live_cluster("a"), live_cluster("b")
@@ -106,4 +108,4 @@ def test_table_has_every_kind_of_value_and_every_transition() -> None:
 
 
 def test_journal_of_the_live_cluster_is_its_past_also_if_it_is_opened_as_a_file() -> None:
-    assert shown.with_file(A, JOURNAL, JOURNAL.history) == PAST
+    assert shown.with_file(A, JOURNAL, JOURNAL.recording_path) == PAST

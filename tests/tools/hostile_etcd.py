@@ -21,8 +21,8 @@ from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.allowance import MAX_FOUND_SESSIONS
@@ -57,9 +57,9 @@ async def _serve(attack: str, members: int) -> None:
 @asynccontextmanager
 async def _recording(port: int, path: Path) -> AsyncIterator[Monitor]:
     config = ClusterConfig(path.stem, (parse_address(f"etcd://127.0.0.1:{port}"),), Credentials())
-    recorder = Recorder(path, RecorderRun(time.time_ns(), "0.1.0", FOLD_VERSION))
-    await recorder.open()
-    monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(path, RunInfo(time.time_ns(), "0.1.0", FOLD_VERSION))
+    await appender.open()
+    monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), appender=appender)
     try:
         async with in_background(monitor.run(), path.stem):
             yield monitor

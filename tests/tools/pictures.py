@@ -20,9 +20,9 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
@@ -54,9 +54,9 @@ def follower() -> Story:
 # Simulated clusters. Each gets a folder, in which it may keep a journal.
 
 
-async def election(_folder: Path, recorder: Recorder | None = None) -> Story:
+async def election(_folder: Path, appender: JournalAppender | None = None) -> Story:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedStory(recorder=recorder)
+    made = SimulatedStory(appender=appender)
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
@@ -96,7 +96,7 @@ async def slow_disk(_folder: Path) -> Story:
 
 
 async def _half_an_hour(folder: Path) -> SimulatedStory:
-    made = SimulatedStory(recorder=await _open_recorder(folder))
+    made = SimulatedStory(appender=await _open_recorder(folder))
     await made.run(500)
     follower, other = [node for node in made.cluster.members() if node != made.leader]
     await made.fault(Stop(follower))
@@ -108,11 +108,11 @@ async def _half_an_hour(folder: Path) -> SimulatedStory:
     return made
 
 
-async def _open_recorder(folder: Path) -> Recorder:
-    run = RecorderRun(round(START_S * NS), "0.1.0", FOLD_VERSION, {"cluster": "Demo"})
-    recorder = Recorder(folder / "demo.journal", run, limits=lambda: RetentionLimits(age_s=100 * 365 * DAY_S))
-    await recorder.open()
-    return recorder
+async def _open_recorder(folder: Path) -> JournalAppender:
+    run = RunInfo(round(START_S * NS), "0.1.0", FOLD_VERSION, {"cluster": "Demo"})
+    appender = JournalAppender(folder / "demo.journal", run, limits=lambda: RetentionLimits(age_s=100 * 365 * DAY_S))
+    await appender.open()
+    return appender
 
 
 async def no_quorum(_folder: Path) -> Story:
@@ -180,8 +180,8 @@ async def terminal(window: MainWindow) -> QPixmap:
 async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
-    if source is not None and source.history is not None:
-        await until(lambda: window.panels.history.overview is not None)
+    if source is not None and source.recording_path is not None:
+        await until(lambda: window.panels.history_bar.overview is not None)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()

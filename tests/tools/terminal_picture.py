@@ -8,8 +8,8 @@ from textual.geometry import Region
 
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.app import Lines, TerminalView
-from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.style.theme import MONO_FAMILY
 
@@ -20,7 +20,7 @@ _BRAILLE_DOTS: Final = ((0, 0), (0, 1), (0, 2), (1, 0), (1, 1), (1, 2), (0, 3), 
 
 async def terminal_picture(source: ClusterSource, choices: Choices, size: tuple[int, int] = (120, 35)) -> QImage:
     """Return the view in a terminal with so many columns and rows."""
-    view = TerminalView(Moments(source), choices, [], is_ascii=False)
+    view = TerminalView(ViewReader(source), choices, [], is_ascii=False)
     async with view.run_test(size=size):
         strips = view.query_one(Lines).render_lines(Region(0, 0, *size))
     image = QImage(size[0] * _WIDTH_PX, size[1] * _HEIGHT_PX, QImage.Format.Format_RGB32)

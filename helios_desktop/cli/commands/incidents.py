@@ -92,7 +92,7 @@ async def print_incidents(
 
     printed: dict[str, tuple[str, Severity]] = {}
 
-    def is_news(event: Event, incident: Incident) -> bool:
+    def is_new(event: Event, incident: Incident) -> bool:
         """Return False for a change that its line would not show, or that the line of the end will."""
         said = incident.sentence, incident.severity
         if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == said):
@@ -104,7 +104,7 @@ async def print_incidents(
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
             for event in events:
                 incident = event.body
-                if isinstance(incident, Incident) and is_news(event, incident):
+                if isinstance(incident, Incident) and is_new(event, incident):
                     row = incident_row(incident, event.at_ns, is_open=True)
                     at_ns = row.at_ns if event.at_ns == incident.opened_ns else incident.until_ns or event.at_ns
                     output.write(format_row(replace(row, at_ns=at_ns, severity=event.severity)))

@@ -108,8 +108,8 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
             Writer(connection).describe({MANIFEST: encode_manifest(manifest)})
             connection.execute("PRAGMA journal_mode = DELETE")
     except FAILURES as error:
-        sentence = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."
-        print_message(err, sentence)
+        message = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."
+        print_message(err, message)
     return manifest
 
 

@@ -134,11 +134,11 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
         out=line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw),
         err=err,
         # Not at the start, so that a failed connection is the only message.
-        on_connected=partial(_say_what_is_left_out, options, err),
+        on_connected=partial(_warn_of_omissions, options, err),
     )
 
 
-def _say_what_is_left_out(options: TailOptions, err: TextIO) -> None:
+def _warn_of_omissions(options: TailOptions, err: TextIO) -> None:
     if options.events.hidden_types:
         print_message(err, f"{PERIODIC_LEFT_OUT} To see them, add --periodic.")
 
@@ -194,7 +194,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
         raise result.error
     print_ending(err, result)
     if not stopped:
-        _say_what_is_left_out(options, err)
+        _warn_of_omissions(options, err)
     return result.code
 
 

@@ -237,8 +237,8 @@ def _why_no_window() -> str:
             return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
         return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
     if missing := missing_libraries():
-        sentence = f"The window needs system libraries that are missing: {', '.join(missing)}."
-        return f"{sentence} To install them: {install_command(missing.values())}"
+        message = f"The window needs system libraries that are missing: {', '.join(missing)}."
+        return f"{message} To install them: {install_command(missing.values())}"
     if problem := display_problem():
         return f"{problem} Check that it is running."
     try:

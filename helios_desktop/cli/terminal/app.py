@@ -15,8 +15,8 @@ from textual.widget import Widget
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.moment import MAX_ROWS, Moment, Moments
 from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, present_row, selected_row
+from helios_desktop.cli.terminal.view_state import MAX_ROWS, ViewReader, ViewState
 from helios_desktop.core.config.cluster_config import DemoError
 from helios_desktop.core.system.version import PROGRAM
 
@@ -80,16 +80,16 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         Binding("ctrl+z", "suspend_process"),
     ]
 
-    def __init__(self, moments: Moments, choices: Choices, notices: list[str], *, is_ascii: bool) -> None:
+    def __init__(self, view_reader: ViewReader, choices: Choices, notices: list[str], *, is_ascii: bool) -> None:
         # With `ansi_color`, NO_COLOR removes the colours, and does not turn them into shades of grey.
         super().__init__(ansi_color=True)
         self.hidden = asyncio.Event()
         self.error: Exception | None = None
-        self._moments = moments
+        self._view_reader = view_reader
         self._choices = choices
         self._notices = notices
         self._lines = Lines(is_ascii=is_ascii)
-        self._present = moments.take()
+        self._present = view_reader.take()
 
     def compose(self) -> ComposeResult:
         """Yield the only widget."""
@@ -109,8 +109,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
 
     def on_print(self, event: events.Print) -> None:
         """Show a message of the program, such as that of an unexpected error in a background task."""
-        if (sentence := event.text.strip().removeprefix(f"{PROGRAM}: ")) and sentence not in self._notices:
-            self._notices.append(sentence)
+        if (message := event.text.strip().removeprefix(f"{PROGRAM}: ")) and message not in self._notices:
+            self._notices.append(message)
 
     def on_resize(self, event: events.Resize) -> None:
         """Fit the new size."""
@@ -126,12 +126,12 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         self.panic()
 
     @property
-    def _shown(self) -> Moment:
+    def _shown(self) -> ViewState:
         return self._choices.paused or self._present
 
     def repaint(self) -> None:
         """Show the present. While the view is paused, only its first line does."""
-        self._present = self._moments.take()
+        self._present = self._view_reader.take()
         self._draw(*self.size)
 
     def _draw(self, width: int, height: int) -> None:

@@ -11,8 +11,8 @@ from textual.content import Content
 
 BACKGROUND: Final = "#0f1114"
 TEXT: Final = "#eceef0"
-STRONG: Final = "bold"
-QUIET: Final = "#a6acb4"
+BOLD: Final = "bold"
+MUTED: Final = "#a6acb4"
 FAINT: Final = "#838a93"
 BORDER: Final = "#565d67"
 ACCENT: Final = "#7aadff"
@@ -85,7 +85,7 @@ def wrapped(content: Content, width: int, indent: Part = "") -> list[Content]:
 
 def box(title: str, note: str, rows: Sequence[Content], width: int, height: int, sides: str = "│") -> list[Content]:
     """Return `height` lines: a frame with a title, around as many rows as fit."""
-    heading = line(" ", (title, STRONG), (f" {note} " if note else " ", FAINT))
+    heading = line(" ", (title, BOLD), (f" {note} " if note else " ", FAINT))
     heading = left(heading, min(heading.cell_length, width - BOX_MARGIN))
     top = line(("╭─", BORDER), heading, ("─" * (width - heading.cell_length - 3) + "╮", BORDER))
     inside = [*rows, *[line()] * height][: max(0, height - 2)]

@@ -10,9 +10,9 @@ import numpy.typing as npt
 from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
+from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, MUTED, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
-from helios_desktop.cli.terminal.moment import Moment
+from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.history.series import Array, Sampled
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, WAL_FSYNC, source_graphs
@@ -48,10 +48,10 @@ class MemberGraph(NamedTuple):
     value_text: Callable[[float], str] = rate_text
     is_range: bool = False
 
-    def names(self, moment: Moment) -> list[str]:
+    def names(self, view: ViewState) -> list[str]:
         """Return the names of its rows."""
         return (
-            list(self.series) if self.is_range else [member.id for member in moment.members if member.id in self.series]
+            list(self.series) if self.is_range else [member.id for member in view.members if member.id in self.series]
         )
 
     def text(self, value: float | None) -> str:
@@ -84,14 +84,16 @@ class Trace(NamedTuple):
     peak: float | None
 
 
-def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
+def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
-    recent = {key: series for key, series in moment.series.items() if series.last_s >= moment.now_ns / NS - range_s}
+    recent = {key: series for key, series in view.series.items() if series.last_s >= view.now_ns / NS - range_s}
     found = []
     for graph in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
-        lines = [drawn for drawn in graph.lines(recent, moment.state) if drawn.key in recent]
+        lines = [drawn for drawn in graph.lines(recent, view.state) if drawn.key in recent]
         if lines and graph.is_listed and graph.key != COMMIT_RATE:  # the commits are below every graph
-            series = {one.name: _merged([recent[same.key] for same in lines if same.name == one.name]) for one in lines}
+            series = {
+                named.name: _merged([recent[same.key] for same in lines if same.name == named.name]) for named in lines
+            }
             is_range = not lines[0].is_member
             found.append(MemberGraph(graph.title, graph.quantity.unit, series, graph.high, graph.value_text, is_range))
     return found
@@ -133,18 +135,18 @@ def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False) -> T
     return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
 
 
-def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
+def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
     """Return at most `height` rows, which is at least `FIXED_ROWS` + 2: the leaders, one graph, and the commits."""
-    label_width = max(name_width(moment, width) + 2, len("Commits")) + 1
+    label_width = max(name_width(view, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
-    axis = TimeAxis(moment.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    names = graph.names(moment)
+    axis = TimeAxis(view.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
+    names = graph.names(view)
     shown = names[: height - FIXED_ROWS - 1]
     rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
-    colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
+    colours = member_colours([*view.state.nodes, *view.state.role_spans])
     traces = [trace(graph.series[name], axis) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
-    periods = [Period(0, moment.state.now_ns, moment.state, moment.series, ())]
+    periods = [Period(0, view.state.now_ns, view.state, view.series, ())]
     shades = _shades(periods, axis)
     notes = ["log scale"] if is_log else []
     if len(shown) < len(names):
@@ -163,24 +165,24 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
 
     headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("NOW", "PEAK"))
     # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
-    rates = next((series for key, series in moment.series.items() if key.kind == "commit_rate"), None)
-    if moment.first_ns is not None:
+    rates = next((series for key, series in view.series.items() if key.kind == "commit_rate"), None)
+    if view.first_ns is not None:
         headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" if shown or rates else ""))
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
-        line(left(("Leader", QUIET), label_width), _leader_lane(moment, periods, axis), _leader_now(moment)),
-        line((graph.title, QUIET), (f"  {', '.join(notes)}", FAINT)),
+        line(left(("Leader", MUTED), label_width), _leader_lane(view, periods, axis), _leader_now(view)),
+        line((graph.title, MUTED), (f"  {', '.join(notes)}", FAINT)),
     ]
-    lost = {member.id for member in moment.members if member.is_lost}
+    lost = {member.id for member in view.members if member.is_lost}
     for name, traced in zip(shown, traces, strict=True):
-        colour = colours[name].dark if name in colours else QUIET
-        label = f"  {moment.name_of(name, label_width - 3)}", colour
-        rows += plot(label, traced, scale(traced.values), colour, graph, is_live=moment.is_live and name not in lost)
-    if rates is None and moment.first_ns is not None:
+        colour = colours[name].dark if name in colours else MUTED
+        label = f"  {view.name_of(name, label_width - 3)}", colour
+        rows += plot(label, traced, scale(traced.values), colour, graph, is_live=view.is_live and name not in lost)
+    if rates is None and view.first_ns is not None:
         return rows
     commits = trace(rates, axis, is_mean=True)
     shares = commits.values / (commits.peak or 1)
-    return rows + plot(("Commits", QUIET), commits, shares, QUIET, MemberGraph("", "/s", {}), is_live=moment.is_live)
+    return rows + plot(("Commits", MUTED), commits, shares, MUTED, MemberGraph("", "/s", {}), is_live=view.is_live)
 
 
 def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array], bool]:
@@ -238,29 +240,29 @@ def _tick_labels(axis: TimeAxis) -> str:
     return text.ljust(width)
 
 
-def _leader_lane(moment: Moment, periods: Sequence[Period], axis: TimeAxis) -> Content:
+def _leader_lane(view: ViewState, periods: Sequence[Period], axis: TimeAxis) -> Content:
     """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
     width = axis.columns // 2
     lane = [(" ", "")] * width
     intervals = [lead for lead in leader_lane(periods, round(axis.start_s * NS)) if lead.is_known]
-    elections_ns = {leadership.since_ns for leadership in moment.state.leaderships if leadership.elected_ns is not None}
+    elections_ns = {leadership.since_ns for leadership in view.state.leaderships if leadership.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda interval: interval.leader is None):
         first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
         drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
         if interval.leader is not None and drawn:
-            name = f" {moment.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
+            name = f" {view.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
             if axis.cell(interval.since_ns) >= 0 and interval.since_ns in elections_ns:
                 drawn[0] = "┃", ACCENT
             if len(name) == cells.widest([name]) <= len(drawn) - 3:
-                drawn[2 : len(name) + 2] = [(character, QUIET) for character in name]
+                drawn[2 : len(name) + 2] = [(character, MUTED) for character in name]
         lane[first : first + len(drawn)] = drawn
     return _runs(lane)
 
 
-def _leader_now(moment: Moment) -> Content:
-    health = moment.health
+def _leader_now(view: ViewState) -> Content:
+    health = view.health
     if health.leader is None:
         return right(("None", CRITICAL) if health.has_leader is False else ("Unknown", FAINT), _VALUE_WIDTH)
-    name = f" {moment.name_of(health.leader, 2 * _VALUE_WIDTH - 1)}"
+    name = f" {view.name_of(health.leader, 2 * _VALUE_WIDTH - 1)}"
     return right(name, max(_VALUE_WIDTH, cells.widest([name])))

@@ -8,11 +8,11 @@ from typing import Final
 from msgspec.structs import replace
 from textual.content import Content
 
-from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
-from helios_desktop.cli.terminal.moment import Moment
+from helios_desktop.cli.terminal.cells import BOLD, CRITICAL, FAINT, MUTED, WARNING, left, line, spread, wrapped
+from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
+from helios_desktop.core.cluster.incidents.description import EvidenceLine, describe_incident
 from helios_desktop.core.cluster.incidents.rows import final_rows, incident_row
-from helios_desktop.core.cluster.incidents.story import EvidenceLine, incident_story
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
 from helios_desktop.core.model.formatting import date_text, minute_text, time_text
@@ -24,34 +24,34 @@ _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
 _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 
 
-def incident_line(moment: Moment, incident: Incident, width: int) -> Content:
+def incident_line(view: ViewState, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
-    is_watched = moment.first_ns is None and (moment.is_live or moment.health.level is not Health.UNKNOWN)
-    row = incident_row(incident, moment.now_ns, is_open=is_watched and incident in moment.state.open_incidents)
-    colour = _COLOURS.get(row.severity, QUIET) if row.is_open else FAINT
-    text = moment.names.shorten(row.sentence), STRONG if row.is_open else ""
+    is_watched = view.first_ns is None and (view.is_live or view.health.level is not Health.UNKNOWN)
+    row = incident_row(incident, view.now_ns, is_open=is_watched and incident in view.state.open_incidents)
+    colour = _COLOURS.get(row.severity, MUTED) if row.is_open else FAINT
+    text = view.names.shorten(row.sentence), BOLD if row.is_open else ""
     sign = f" {SEVERITY_SIGNS[row.severity]} ", colour
-    return spread(line(_time(moment, row.at_ns), sign, text), (row.state or row.duration, colour), width)
+    return spread(line(_time(view, row.at_ns), sign, text), (row.state or row.duration, colour), width)
 
 
-def timeline_line(moment: Moment, row: Row, width: int) -> Content:
+def timeline_line(view: ViewState, row: Row, width: int) -> Content:
     """Return a row of the timeline: when, what happened, and for how long."""
     sign = f" {SEVERITY_SIGNS[row.severity]} ", _COLOURS.get(row.severity, FAINT)
-    rest = f" {moment.names.shorten(row.rest)}".rstrip(), QUIET
-    text = line(_time(moment, row.at_ns), sign, moment.names.shorten(row.subject), rest)
-    return spread(text, (row.duration, QUIET), width) if row.duration else left(text, width)
+    rest = f" {view.names.shorten(row.rest)}".rstrip(), MUTED
+    text = line(_time(view, row.at_ns), sign, view.names.shorten(row.subject), rest)
+    return spread(text, (row.duration, MUTED), width) if row.duration else left(text, width)
 
 
-def _time(moment: Moment, at_ns: int) -> tuple[str, str]:
-    is_today = date_text(at_ns, None) == date_text(moment.now_ns, None)
-    return time_text(at_ns, None) if is_today else minute_text(at_ns, None, with_day=True), QUIET
+def _time(view: ViewState, at_ns: int) -> tuple[str, str]:
+    is_today = date_text(at_ns, None) == date_text(view.now_ns, None)
+    return time_text(at_ns, None) if is_today else minute_text(at_ns, None, with_day=True), MUTED
 
 
-def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Content]:
-    """Return the story of an incident, or for None the reasons for the present health."""
+def why_rows(view: ViewState, incident: Incident | None, width: int) -> list[Content]:
+    """Return the description of an incident, or for None the reasons for the present health."""
 
     def statement(what: str, more: str = "", indent: str = "") -> list[Content]:
-        text = line(moment.names.shorten(what), (moment.names.shorten(f" {more}".rstrip()), QUIET))
+        text = line(view.names.shorten(what), (view.names.shorten(f" {more}".rstrip()), MUTED))
         return wrapped(text, width, (indent, FAINT))
 
     def evidence(evidence_line: EvidenceLine) -> list[Content]:
@@ -64,37 +64,37 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
         ]
 
     if incident is None:
-        health = moment.health
+        health = view.health
         reasons = [reason.text for reason in health.reasons]
         if health.blind_spot:
             reasons.append(health.blind_spot)
         return [
-            *wrapped(line((moment.names.shorten(health.headline), STRONG)), width),
+            *wrapped(line((view.names.shorten(health.headline), BOLD)), width),
             *statement(health.detail),
             *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
-            *_section("What to do", advice(cluster_steps(moment.state, lambda at_ns: time_text(at_ns, None)))),
+            *_section("What to do", advice(cluster_steps(view.state, lambda at_ns: time_text(at_ns, None)))),
         ]
-    if moment.first_ns is None:
-        story = incident_story(incident, moment.state, None)
+    if view.first_ns is None:
+        description = describe_incident(incident, view.state, None)
     else:
-        final = ((row.incident, row.last_ns) for row in final_rows(moment.state) if row.incident.key == incident.key)
+        final = ((row.incident, row.last_ns) for row in final_rows(view.state) if row.incident.key == incident.key)
         ended, last_ns = next(final, (incident, None))
-        story = incident_story(ended, replace(moment.state, open_incidents=()), None, last_ns)
-    marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in story.marks)
+        description = describe_incident(ended, replace(view.state, open_incidents=()), None, last_ns)
+    marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in description.marks)
     return [
-        *wrapped(line((moment.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
-        *wrapped(line((story.period, QUIET)), width),
-        *([line(), *statement(story.why)] if story.why else []),
-        *_section("Impact on writes", [statement(*story.impact)] if story.impact.what else []),
+        *wrapped(line((view.names.shorten(description.title), BOLD), (f" {description.duration}", MUTED)), width),
+        *wrapped(line((description.period, MUTED)), width),
+        *([line(), *statement(description.why)] if description.why else []),
+        *_section("Impact on writes", [statement(*description.impact)] if description.impact.what else []),
         *_section("Timeline", marks),
-        *_section("Evidence", map(evidence, story.evidence)),
-        *_section("What to do", advice(story.steps)),
+        *_section("Evidence", map(evidence, description.evidence)),
+        *_section("What to do", advice(description.steps)),
     ]
 
 
 def _section(heading: str, items: Iterable[list[Content]]) -> list[Content]:
     rows = [row for item in items for row in item]
-    return [line(), line((heading, STRONG)), *rows] if rows else []
+    return [line(), line((heading, BOLD)), *rows] if rows else []
 
 
 def _command_rows(command: str, width: int) -> list[Content]:

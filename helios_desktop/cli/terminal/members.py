@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, STRONG, WARNING, Part, left, line, right
-from helios_desktop.cli.terminal.moment import Moment
+from helios_desktop.cli.terminal.cells import ACCENT, BOLD, CRITICAL, FAINT, MUTED, WARNING, Part, left, line, right
+from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import NodeState, observers_by_node
 from helios_desktop.core.graphs.definitions import WAL_FSYNC
@@ -59,7 +59,7 @@ def _measured(key: str, figures: _Figures) -> tuple[float | None, bool]:
 def _fsync(figures: _Figures) -> Part:
     value_ms, is_high = _measured(WAL_FSYNC, figures)
     text = latency_text(None) if value_ms is None else f"≈{latency_text(value_ms)}"
-    return text, f"{STRONG} {WARNING}" if is_high else ""
+    return text, f"{BOLD} {WARNING}" if is_high else ""
 
 
 def _latency(figures: _Figures) -> Part:
@@ -72,7 +72,7 @@ def _database(figures: _Figures) -> Part:
         return UNKNOWN
     percent, is_high = _measured("quota", figures)
     text = "" if percent is None else share_text(round(percent))
-    return line((text, WARNING if is_high else ""), right((size_text(size), QUIET), 9))
+    return line((text, WARNING if is_high else ""), right((size_text(size), MUTED), 9))
 
 
 def _quota_bar(figures: _Figures) -> Part:
@@ -80,7 +80,7 @@ def _quota_bar(figures: _Figures) -> Part:
     if percent is None:
         return UNKNOWN
     filled = round(min(percent / 100, 1) * _BAR_WIDTH)
-    return line(("━" * filled, QUIET), ("─" * (_BAR_WIDTH - filled), cells.BORDER))
+    return line(("━" * filled, MUTED), ("─" * (_BAR_WIDTH - filled), cells.BORDER))
 
 
 def _uptime(figures: _Figures) -> Part:
@@ -95,7 +95,7 @@ def _snapshot(figures: _Figures) -> Part:
 
 
 def _version(figures: _Figures) -> Part:
-    return (figures.report.status and figures.report.status.value.version[:12]) or UNKNOWN, QUIET
+    return (figures.report.status and figures.report.status.value.version[:12]) or UNKNOWN, MUTED
 
 
 _COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
@@ -113,27 +113,27 @@ _COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
 """The heading, the value, and whether a narrow terminal has the column."""
 
 
-def name_width(moment: Moment, width: int) -> int:
+def name_width(view: ViewState, width: int) -> int:
     """Return the number of cells for the name of a member, in a panel with this width."""
-    return min(max(cells.widest(map(moment.names.of, moment.state.nodes)), len("NAME")), width // 4)
+    return min(max(cells.widest(map(view.names.of, view.state.nodes)), len("NAME")), width // 4)
 
 
-def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
+def member_rows(view: ViewState, width: int, max_rows: int) -> list[Content]:
     """Return the headings, and a row per member. If these are more than `max_rows`, the last one counts the rest."""
-    members = moment.members
+    members = view.members
     if len(members) > max_rows:  # trouble and the leader are the last to be left out
         ranked = sorted(
             members,
-            key=lambda member: (not member.is_lost, not moment.has_problem(member), member.role is not Role.LEADER),
+            key=lambda member: (not member.is_lost, not view.has_problem(member), member.role is not Role.LEADER),
         )
         members = [member for member in members if member in ranked[: max_rows - 1]]
-    names = name_width(moment, width)
+    names = name_width(view, width)
     starts = [line("  ", left(("NAME", FAINT), names), "  ", left(("ROLE", FAINT), 11))]
-    starts += (_name_and_role(moment, member, names) for member in members)
-    figures = _figures(moment, members)
+    starts += (_name_and_role(view, member, names) for member in members)
+    figures = _figures(view, members)
     columns: list[list[Part]] = []
     # A problem that is not in the headline matters more than the last columns.
-    in_headline = moment.health.findings[0].nodes if moment.health.findings else ()
+    in_headline = view.health.findings[0].nodes if view.health.findings else ()
     labels = (
         f"  {member.label}"
         for member in members
@@ -150,48 +150,48 @@ def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
     widths = [cells.widest(column) + gap for column in columns]
     values = [line(*map(right, (column[row] for column in columns), widths)) for row in range(len(starts))]
     for row, member in enumerate(members, 1):
-        if absence := _absence(moment, member):
+        if absence := _absence(view, member):
             values[row] = line("  ", (absence, CRITICAL if member.is_lost else FAINT))
         elif member.label and cells.widest([member.label]) + 2 <= width - starts[0].cell_length - sum(widths):
-            values[row] = line(values[row], "  ", (member.label, WARNING if moment.has_problem(member) else QUIET))
-    rest = len(moment.members) - len(members)
+            values[row] = line(values[row], "  ", (member.label, WARNING if view.has_problem(member) else MUTED))
+    rest = len(view.members) - len(members)
     return [*map(line, starts, values), *([line((f"  and {rest} more", FAINT))] if rest else [])]
 
 
-def _figures(moment: Moment, members: list[MemberHealth]) -> list[_Figures]:
-    observers, found = observers_by_node(moment.state.observers.values()), []
+def _figures(view: ViewState, members: list[MemberHealth]) -> list[_Figures]:
+    observers, found = observers_by_node(view.state.observers.values()), []
     for member in members:
-        node, report = moment.state.nodes[member.id], MemberReport()
-        is_measured = moment.is_live and moment.now_ns - (node.latency_ns or 0) <= FRESH_NS
-        if node.is_stale or not moment.is_live or member.id not in observers:
+        node, report = view.state.nodes[member.id], MemberReport()
+        is_measured = view.is_live and view.now_ns - (node.latency_ns or 0) <= FRESH_NS
+        if node.is_stale or not view.is_live or member.id not in observers:
             # The leader can still report on a member whose own server does not.
-            lag = node.lag if moment.is_live and moment.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
+            lag = node.lag if view.is_live and view.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
             node = NodeState(node.id, lag=lag, latency=node.latency)
         else:
             report = observers[member.id].report
-        if report.measurements and moment.now_ns - report.measurements[-1].at_ns > FRESH_NS:
+        if report.measurements and view.now_ns - report.measurements[-1].at_ns > FRESH_NS:
             report = replace(report, measurements=())
-        found.append(_Figures(node if is_measured else replace(node, latency=None), report, moment.now_ns))
+        found.append(_Figures(node if is_measured else replace(node, latency=None), report, view.now_ns))
     return found
 
 
-def _name_and_role(moment: Moment, member: MemberHealth, width: int) -> Content:
-    symbol, word = _SYMBOLS.get(member.role, "●"), moment.state.role_text(member.role)
-    colour = symbol_colour = ACCENT if member.role is Role.LEADER else QUIET
+def _name_and_role(view: ViewState, member: MemberHealth, width: int) -> Content:
+    symbol, word = _SYMBOLS.get(member.role, "●"), view.state.role_text(member.role)
+    colour = symbol_colour = ACCENT if member.role is Role.LEADER else MUTED
     if member.is_lost:
         symbol, word, colour, symbol_colour = "✕", member.lost_text, CRITICAL, CRITICAL
-    elif moment.has_problem(member):
+    elif view.has_problem(member):
         symbol, symbol_colour = "▲", WARNING
-    name = left((moment.name_of(member.id, width), STRONG), width)
+    name = left((view.name_of(member.id, width), BOLD), width)
     return line((symbol, symbol_colour), " ", name, "  ", left((word.capitalize(), colour), 11))
 
 
-def _absence(moment: Moment, member: MemberHealth) -> str:
+def _absence(view: ViewState, member: MemberHealth) -> str:
     """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
-    node = moment.state.nodes[member.id]
+    node = view.state.nodes[member.id]
     if member.is_lost:
         cause = "Not taking part" if member.label in ("", member.lost_text) else member.label
         return cause if member.took_part_ns is None else f"{cause} since {time_text(member.took_part_ns, None)}"
-    if member.role is Role.UNKNOWN and (node.is_stale or not moment.is_live):
-        return "No data" if node.reported_ns is None else f"No data for {age_text(moment.now_ns - node.reported_ns)}"
+    if member.role is Role.UNKNOWN and (node.is_stale or not view.is_live):
+        return "No data" if node.reported_ns is None else f"No data for {age_text(view.now_ns - node.reported_ns)}"
     return ""

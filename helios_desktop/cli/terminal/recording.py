@@ -9,9 +9,9 @@ from tempfile import TemporaryDirectory
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.terminal.app import TerminalView
-from helios_desktop.cli.terminal.moment import Moments, listed_of
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.cli.terminal.session import is_ascii_terminal, lent_to_textual
+from helios_desktop.cli.terminal.view_state import ViewReader, listed_of
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError, opened, unreadable
 from helios_desktop.core.model.incident import Incident
@@ -27,21 +27,21 @@ async def show_recording_view(path: Path) -> int:
     async with AsyncExitStack() as stack:
         opener = Opener(Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))))
         try:
-            replay, sentence = await opener.open(path, time.time_ns())
+            replay, message = await opener.open(path, time.time_ns())
             stack.push_async_callback(replay.close)
             await replay.seek(replay.last_ns)
-            incidents, rows = await in_thread(partial(_read_lists, replay.history))
+            incidents, rows = await in_thread(partial(_read_lists, replay.recording_path))
         except RecordingError as error:
             raise CommandError(ExitCode.FAILURE, str(error)) from None
         except FAILURES as error:
             raise CommandError(ExitCode.FAILURE, str(unreadable(path, error))) from None
-        moments = Moments(replay, (incidents, rows))
-        notices = list(filter(None, [sentence, " ".join(replay.remarks[1:])]))
+        view_reader = ViewReader(replay, (incidents, rows))
+        notices = list(filter(None, [message, " ".join(replay.remarks[1:])]))
         if count := sum(warning.count for warning in replay.warnings):
             notices.append(f"{WARNINGS_TITLE}: {count}. helios-desktop incidents lists them.")
         worst = max(incidents, key=lambda incident: (incident.severity, incident.since_ns), default=None)
         choices = Choices(selected=None if worst is None else worst.key)
-        view = TerminalView(moments, choices, notices, is_ascii=is_ascii_terminal(sys.stderr))
+        view = TerminalView(view_reader, choices, notices, is_ascii=is_ascii_terminal(sys.stderr))
         with lent_to_textual(sys.stderr):
             reason = await view.run_async(mouse=False)
     if view.error is not None:

@@ -13,8 +13,8 @@ from helios_desktop.cli.live_cluster import EventCounters, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.cli.prompt import Prompt
 from helios_desktop.cli.terminal.app import TerminalView
-from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.system.command_line import is_utf_8
@@ -57,7 +57,7 @@ class _Session:
         self._watch = Watch(monitor, self._report, self._on_connected)
         self._warnings = [f"Warning: {NOT_VERIFIED}"] * monitor.config.skips_verify
         self._notices = [*self._warnings]
-        self._has_news = asyncio.Event()
+        self._has_changed = asyncio.Event()
         self._turn = asyncio.Lock()
         self._view: TerminalView | None = None
         self._questions = 0
@@ -71,19 +71,19 @@ class _Session:
             return await self._watch.run(None)
         finally:
             self._is_over = True
-            self._has_news.set()
+            self._has_changed.set()
             self._hide()
             await showing
             for notice in self._notices[len(self._warnings) :]:
                 print_message(self._err, notice)
 
-    def _report(self, sentence: str) -> None:
-        self._notices.append(sentence)
-        self._has_news.set()
+    def _report(self, message: str) -> None:
+        self._notices.append(message)
+        self._has_changed.set()
 
     def _on_connected(self) -> None:
         self._notices[:] = self._warnings  # the outage at the start is over
-        self._has_news.set()
+        self._has_changed.set()
 
     @asynccontextmanager
     async def _lend_terminal(self) -> AsyncIterator[None]:
@@ -100,9 +100,9 @@ class _Session:
             self._view.hidden.set()
 
     async def _show(self) -> None:
-        moments, is_ascii, reason = Moments(self._monitor), is_ascii_terminal(self._err), None
+        view_reader, is_ascii, reason = ViewReader(self._monitor), is_ascii_terminal(self._err), None
         try:
-            await self._has_news.wait()
+            await self._has_changed.wait()
             while reason is None:
                 async with self._turn:
                     self._progress.clear()
@@ -110,7 +110,7 @@ class _Session:
                         return
                     if self._questions:
                         continue  # the lock is fair, so they are asked first
-                    view = self._view = TerminalView(moments, self._choices, self._notices, is_ascii=is_ascii)
+                    view = self._view = TerminalView(view_reader, self._choices, self._notices, is_ascii=is_ascii)
                     with lent_to_textual(self._err):
                         # Without the mouse, the terminal still selects text, such as a command.
                         reason = await view.run_async(mouse=False)

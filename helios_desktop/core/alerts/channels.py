@@ -115,8 +115,8 @@ class DeliveryError(Exception):
     retry_after_s: how long the server asks to wait
     """
 
-    def __init__(self, sentence: str, advice: str, retry_after_s: float = 0.0) -> None:
-        super().__init__(sentence)
+    def __init__(self, summary: str, advice: str, retry_after_s: float = 0.0) -> None:
+        super().__init__(summary)
         self.advice = advice
         self.retry_after_s = retry_after_s
 
@@ -149,8 +149,8 @@ def _hiding_internal_errors() -> Iterator[None]:
     except DeliveryError:
         raise
     except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
-        sentence = f"Delivery failed because of an internal error ({error_name(error)})."
-        raise DeliveryError(sentence, "If it persists, please report this bug.") from None
+        summary = f"Delivery failed because of an internal error ({error_name(error)})."
+        raise DeliveryError(summary, "If it persists, please report this bug.") from None
 
 
 async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
@@ -250,10 +250,10 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     message = failure.message("webhook")
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
-        raise DeliveryError(message.sentence, advice)
+        raise DeliveryError(message.summary, advice)
     if failure.cause is Cause.NOT_HELIOS:
         raise DeliveryError(f"The response of {address.host} is not HTTP.", "Check the port.")
-    raise DeliveryError(message.sentence, message.next_step)
+    raise DeliveryError(message.summary, message.next_step)
 
 
 def _for_chat(text: str) -> str:
@@ -271,8 +271,8 @@ def _check_status(host: str, status: int, retry_after_s: float, route: str) -> N
         advice = "Use the URL of that address. If it is the login of a proxy, ask for an exception for the webhook."
         raise DeliveryError(f"{host} redirects to another address ({answer}).", advice)
     if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
-        sentence = f"{host} cannot accept the notification now ({answer})."
-        raise DeliveryError(sentence, "If this continues, check that server.", retry_after_s)
+        summary = f"{host} cannot accept the notification now ({answer})."
+        raise DeliveryError(summary, "If this continues, check that server.", retry_after_s)
     advice = "Check the URL, and that the webhook still exists."
     raise DeliveryError(f"{host} rejected the notification ({answer}).", advice)
 
@@ -335,8 +335,8 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
                 async with asyncio.timeout(_LAST_OUTPUT_S):
                     await process.is_output_closed.wait()
     except TimeoutError:
-        sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
-        raise DeliveryError(sentence, "Run it in a terminal to see what it is waiting for.") from None
+        summary = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
+        raise DeliveryError(summary, "Run it in a terminal to see what it is waiting for.") from None
     finally:
         await process.has_exited.wait()
         if printed := detail_of(process.output.decode(errors="replace")):

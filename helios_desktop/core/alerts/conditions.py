@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
 from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
 from helios_desktop.core.cluster.headline import tunnel_doubt
-from helios_desktop.core.cluster.health.lateness import lateness_doubt, news_since_ns
+from helios_desktop.core.cluster.health.lateness import fresh_since_ns, lateness_doubt
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
@@ -107,12 +107,12 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         idle_text = "The cluster has a leader." if incident.outages else "The cluster has a leader, and seems idle."
         writes_text = idle_text if health.writes is Writes.IDLE else health.writes_text
         rule = RULES.get(incident.cause)
-        is_said = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
+        is_redundant = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
             health.writes is Writes.STOPPED and incident.worst_outage and incident.outages[-1].ended_ns is None
         )
-        is_complete = health.writes is Writes.WORKING or is_said
+        is_complete = health.writes is Writes.WORKING or is_redundant
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
-        severity, due, named = find_urgency(incident, news_since_ns(state))
+        severity, due, named = find_urgency(incident, fresh_since_ns(state))
         if any(trouble.name == PAST_OUTAGE for trouble in due) and not incident.worst_outage and incident.outage:
             text += f" {as_sentence(incident.outage.phrase)}" if incident.outage.ended_ns else ""
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
@@ -136,7 +136,7 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
     if is_reporting(observer):
         return False
     last_ns = observer.freshness.last_status_ns
-    is_due = observer.traffic.topics[Topic.STATUS].requested and last_ns is not None and last_ns < news_since_ns(state)
+    is_due = observer.traffic.topics[Topic.STATUS].requested and last_ns is not None and last_ns < fresh_since_ns(state)
     return observer.connection.phase not in RECEIVING or is_due
 
 

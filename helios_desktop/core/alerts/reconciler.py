@@ -133,7 +133,7 @@ class Reconciler:
         known = {entry.key for entry in log.values() if entry.resolved is None}
         candidates, self._waiting = self._waiting, {}
         for alert in check.wanted:
-            if alert.key not in known and alert.key not in check.alerts.cleared and self._is_news(alert, check):
+            if alert.key not in known and alert.key not in check.alerts.cleared and self._is_new(alert, check):
                 candidates[alert.number] = check.worded(alert)
         # A standby that began to watch after members were lost only knows that it gets no data from them.
         is_loss_explained = not check.has_lease and ("incident", HEALTH) in known
@@ -146,7 +146,7 @@ class Reconciler:
             else:
                 self._waiting[number] = alert
 
-    def _is_news(self, alert: Alert, check: AlertCheck) -> bool:
+    def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
         """Return False if another recorder has merely seen the end of this alert sooner."""
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):

@@ -59,7 +59,7 @@ MAX_OBSERVERS: Final = MAX_MEMBERS + 32
 """Beyond this, the observers of removed members are forgotten."""
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
-Step = tuple[ClusterState, tuple[Event, ...]]
+FoldResult = tuple[ClusterState, tuple[Event, ...]]
 
 
 class _Update(NamedTuple):
@@ -83,7 +83,7 @@ class _Update(NamedTuple):
         return self.after.report.status is not self.before.report.status
 
 
-def fold(state: ClusterState, observation: Observation) -> Step:
+def fold(state: ClusterState, observation: Observation) -> FoldResult:
     """Apply one observation. The event of a message itself comes first, then the events that follow from it."""
     last_ns, is_tick = state.now_ns, observation.kind is Kind.TICK
     state = track_lateness(state, observation.received_ns, is_tick=is_tick)
@@ -322,7 +322,7 @@ def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
     return replace(state, gaps=end_gaps_of_removed(state.gaps, state.now_ns, names)) if names else state
 
 
-def _remember(state: ClusterState, events: list[Event], observer: str, missing: str = "") -> Step:
+def _remember(state: ClusterState, events: list[Event], observer: str, missing: str = "") -> FoldResult:
     """Remember events that another report may complete, and count what was inferred from this observer's reports."""
     state = remember_events(state, events, missing)
     inferred = confirmed = 0
@@ -340,7 +340,7 @@ def _remember(state: ClusterState, events: list[Event], observer: str, missing: 
     return state, tuple(events)
 
 
-def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> Step:
+def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> FoldResult:
     """Judge the reports that arrived before a sleep as of `last_ns`. With late timers, no tick finds them valid."""
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()
@@ -348,7 +348,7 @@ def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observatio
     return replace(judged, now_ns=state.now_ns), tuple(events)
 
 
-def _fold_tick(state: ClusterState, observation: Observation) -> Step:
+def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     """Apply a tick: update rates, detect timeouts, and compute the view."""
     now_ns = observation.received_ns
     changed: dict[str, ObserverState] = {}

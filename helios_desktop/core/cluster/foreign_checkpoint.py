@@ -88,7 +88,7 @@ def _tried(state: ClusterState) -> ClusterState:
         *(() if state.health == ClusterHealth() else (state.health.members,)),
     ]
     entries = {(name, name) for name in state.members}
-    if not (has_topics and all({(name, one.id) for name, one in table.items()} == entries for table in tables)):
+    if not (has_topics and all({(name, entry.id) for name, entry in table.items()} == entries for table in tables)):
         raise CheckpointError("the topics or the members are incomplete")
     fold(state, tick(state.now_ns))
     return state

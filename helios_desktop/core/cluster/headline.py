@@ -53,9 +53,9 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         :_MAX_CAUSES
     ]
     if first.level is Health.CRITICAL:
-        is_said = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
-        is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
-        texts = [first.text] if is_said else [first.text, facts.writes.text]
+        is_redundant = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
+        is_redundant = is_redundant or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
+        texts = [first.text] if is_redundant else [first.text, facts.writes.text]
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
     return Summary(first.level, first.headline, " ".join([*causes, writes]))

@@ -57,10 +57,12 @@ _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALT
 _REFRESH_NS: Final = NS // 2
 """A status that changes no role updates the view only if that is older than this, so that a flood stays cheap."""
 
-Step = tuple[ClusterState, list[Event]]
+ViewUpdate = tuple[ClusterState, list[Event]]
 
 
-def after_report(state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation) -> Step:
+def after_report(
+    state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
+) -> ViewUpdate:
     """Apply that the report of an observer changed. `state` already has `after`."""
     old, new, members = before.report, after.report, state.members
     events: list[Event] = []
@@ -162,7 +164,7 @@ def end_hindsight(state: ClusterState) -> ClusterState:
     )
 
 
-def update_view(state: ClusterState, observation: Observation, previous: Observation | None = None) -> Step:
+def update_view(state: ClusterState, observation: Observation, previous: Observation | None = None) -> ViewUpdate:
     """Compute the view from the reports that are valid now. `previous` is the report that `observation` replaces."""
     if (unknown := health_without_status(state)) is not None:
         return _without_status(state, unknown), []

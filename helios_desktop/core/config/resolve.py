@@ -221,8 +221,8 @@ def _server_name(text: str) -> str:
     try:
         return parse_server_name(text)
     except AddressError:
-        sentence = f"“{text}” is not a TLS server name: specify the host name in the server's certificate."
-        raise InvalidSourceError(sentence) from None
+        message = f"“{text}” is not a TLS server name: specify the host name in the server's certificate."
+        raise InvalidSourceError(message) from None
 
 
 async def _is_local(address: Address, *, if_unknown: bool) -> bool:
@@ -239,8 +239,8 @@ async def _is_local(address: Address, *, if_unknown: bool) -> bool:
 async def _refuse_plain_text(addresses: Sequence[Address], *, may_resolve_later: bool) -> None:
     for address in addresses:
         if not (address.is_encrypted or await _is_local(address, if_unknown=may_resolve_later)):
-            sentence = explain(Cause.PLAIN_TEXT, address.name).sentence
-            raise InvalidSourceError(f"{sentence} Use https://, or allow it with --allow-plain-text.")
+            message = explain(Cause.PLAIN_TEXT, address.name).summary
+            raise InvalidSourceError(f"{message} Use https://, or allow it with --allow-plain-text.")
 
 
 async def _with_local_access(

@@ -206,8 +206,8 @@ class SavedClusters:
             raise SavedClusterError(str(error)) from None
 
     def _write_error(self, reason: str) -> SavedClusterError:
-        sentence = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
-        return SavedClusterError(sentence)
+        message = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
+        return SavedClusterError(message)
 
 
 def read_saved_clusters(text: str, path: Path) -> tuple[SavedCluster, ...]:
@@ -254,8 +254,8 @@ def _explain(message: str, saved_id: str) -> tuple[str, str]:
 
 
 def _line_error(path: Path, line: int, reason: str) -> SavedClusterError:
-    sentence = reason if reason.endswith(("?", ".")) else f"{reason}."
-    return SavedClusterError(f"{path}, line {line}: {sentence} Fix this line; the file was not changed.")
+    message = reason if reason.endswith(("?", ".")) else f"{reason}."
+    return SavedClusterError(f"{path}, line {line}: {message} Fix this line; the file was not changed.")
 
 
 def table_of(saved_cluster: SavedCluster) -> dict[str, object]:

@@ -103,12 +103,12 @@ class Secrets:
 
     Calls wait for each other. Call `prepare` before `where`; the other methods do so themselves.
 
-    say:       shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log
+    warn:      shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log
     on_answer: is called if the keyring responds after `WAITING` was shown
     """
 
     def __init__(self, find: Callable[[], Keyring | None] = find_keyring) -> None:
-        self.say: Callable[[str], None] = partial(_log.warning, "%s")
+        self.warn: Callable[[str], None] = partial(_log.warning, "%s")
         self.on_answer: Callable[[], None] = lambda: None
         self._unanswered: asyncio.Future[Any] | None = None
         self._find = find
@@ -166,7 +166,7 @@ class Secrets:
                 self._memory[saved_id, kind] = secret
 
     async def delete(self, saved_id: str, kind: SecretKind) -> None:
-        """Delete a secret, if there is one. If that fails, `say` is called."""
+        """Delete a secret, if there is one. If that fails, `warn` is called."""
         async with self._lock:
             self._memory.pop((saved_id, kind), None)
             keyring = await self._prepare()
@@ -179,7 +179,7 @@ class Secrets:
                 return True
 
             if not await self._call(remove, False):
-                self.say(_NOT_DELETED.format(saved_id=saved_id))
+                self.warn(_NOT_DELETED.format(saved_id=saved_id))
 
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
         """Delete all secrets of a saved cluster, and return them."""
@@ -208,11 +208,11 @@ class Secrets:
         result = _call_in_thread(call, default)
         await asyncio.wait({result}, timeout=NOTICE_AFTER_S)
         if not result.done():
-            self.say(WAITING)
+            self.warn(WAITING)
             answered, _pending = await asyncio.wait({result}, timeout=GIVE_UP_AFTER_S)
             if not answered:
                 self._unanswered = result
-                self.say(GAVE_UP)
+                self.warn(GAVE_UP)
                 return default
             self.on_answer()
         return result.result()

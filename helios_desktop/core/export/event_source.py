@@ -97,15 +97,15 @@ def source_of(cluster: ClusterSource) -> EventSource:
 
     Call it in the event loop's thread.
     """
-    config, history, log = cluster.config, cluster.history, cluster.log
+    config, recording_path, log = cluster.config, cluster.recording_path, cluster.log
     addresses = tuple(str(address) for address in config.addresses)
-    if history is not None and cluster.recording is None:
+    if recording_path is not None and cluster.recording is None:
         # A replay shows the state at another time, so the state at the end is read from the file.
-        return EventSource(history, None, config.name, addresses)
+        return EventSource(recording_path, None, config.name, addresses)
     live = LiveFeed().take(log, cluster.state, cluster.now_ns())
-    if history is None or not history.exists():
+    if recording_path is None or not recording_path.exists():
         return EventSource(None, live, config.name, addresses, log.dropped)
-    return EventSource(history, live, config.name, addresses)
+    return EventSource(recording_path, live, config.name, addresses)
 
 
 def _observations_of(events: Iterable[Event]) -> Iterator[Observation]:

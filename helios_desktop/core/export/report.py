@@ -12,14 +12,14 @@ from typing import Final, NamedTuple
 from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
 from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
-from helios_desktop.core.export.report_reading import MAX_STORY_EVENTS, RecordedRange, read_range
+from helios_desktop.core.export.report_reading import MAX_INCIDENT_EVENTS, RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event import Event
@@ -50,7 +50,7 @@ MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
 """How many characters of a raw message are shown."""
 MAX_LINES: Final = 12
-MAX_STORIES: Final = 5
+MAX_DESCRIPTIONS: Final = 5
 """The most important incidents are described in full."""
 MAX_ROWS: Final = 100
 _NAME_LENGTH: Final = 18
@@ -133,11 +133,12 @@ def _template_values(
     summary, span = recorded.summary, recorded.span
     manifest, reader, sessions, missing = recorded.manifest, recorded.reader, summary.sessions, summary.missing
     described = _described(summary, about)
-    stories = [
-        incident_story(incident.incident, _end_state(incident), clock.zone, incident.end_ns) for incident in described
+    descriptions = [
+        describe_incident(incident.incident, _end_state(incident), clock.zone, incident.end_ns)
+        for incident in described
     ]
     main = described[0].incident if len(described) == 1 else None
-    curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
+    curves = [Curves(_overlap(description.range_ns, span), description.graphs) for description in descriptions]
     overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
     measured = [] if summary.incidents else checked_curves(span)
     recorded.fill(curves + overview + measured, job)
@@ -159,7 +160,10 @@ def _template_values(
         "server": summary.end.server,
         "is_about_one": main is not None,
         "outage": as_sentence(main.worst_outage) if main and main.worst_outage else "",
-        "stories": [(story, chart(summary, own, clock, story)) for story, own in zip(stories, curves, strict=True)],
+        "descriptions": [
+            (description, chart(summary, own, clock, description))
+            for description, own in zip(descriptions, curves, strict=True)
+        ],
         "overview": next((chart(summary, own, clock, None) for own in overview), None),
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row)) for row in sorted(shown, key=lambda row: row.position)],
@@ -182,7 +186,7 @@ def _template_values(
 def _described(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
     """Return the incidents that are described in full, oldest first."""
     chosen = [row for row in summary.incidents if row.incident.key == about]
-    chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_STORIES:]
+    chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_DESCRIPTIONS:]
     return sorted(chosen, key=lambda row: row.incident.since_ns)
 
 
@@ -216,7 +220,7 @@ def _read_rows(timeline: Timeline, chosen: EventFilter, job: Job) -> tuple[list[
 
 
 def _main_rows(timeline: Timeline, within: EventFilter, described: Incident | None) -> list[Row]:
-    """Return the rows of *What happened*, without those that the story of the one described incident has."""
+    """Return the rows of *What happened*, without those that the description of the one described incident has."""
 
     def is_listed(row: Row) -> bool:
         if row.incident is not None:
@@ -225,7 +229,7 @@ def _main_rows(timeline: Timeline, within: EventFilter, described: Incident | No
             return not described.since_ns <= row.at_ns <= (described.until_ns or row.at_ns)
         return row.kind is not RowKind.OTHER or row.duration_ns is not None
 
-    found = (timeline.oldest(Query(frozenset({kind}), within), MAX_STORY_EVENTS) for kind in _MAIN_KINDS)
+    found = (timeline.oldest(Query(frozenset({kind}), within), MAX_INCIDENT_EVENTS) for kind in _MAIN_KINDS)
     return list(filter(is_listed, chain.from_iterable(found)))
 
 

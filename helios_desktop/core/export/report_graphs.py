@@ -16,7 +16,7 @@ import numpy.typing as npt
 from msgspec import structs
 
 from helios_desktop.core.cluster.history.series import SeriesKey
-from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
@@ -267,8 +267,8 @@ def graph(
     row, state = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found])), ClusterState()
     period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
     half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
-    studied = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
-    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, studied=studied, affected=affected))
+    focus_s = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
+    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
     axis, reading, y_of = row.axis, row.extreme() or GraphReading(), partial(y_on, row.axis)
     values = np.concatenate(
         [curve.high[curve.columns] for line, curve in found if not line.key.is_bound] or [np.empty(0)]
@@ -320,7 +320,7 @@ class Chart(NamedTuple):
     marks: Sequence[tuple[float, float]]
 
 
-def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentStory | None) -> Chart:
+def chart(summary: RangeSummary, curves: Curves, clock: Clock, description: IncidentDescription | None) -> Chart:
     """Draw the range of `curves`, with the marks of an incident if it is about one."""
     span = curves.span
     periods = list(_periods(summary))
@@ -328,21 +328,21 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
     nodes = list(members)
     lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
     for node, bars in lanes:
-        if story is not None and all(bar.kind != "lost" for bar in bars):
-            for fault in story.incident.faults_of(node, *span):
-                during_ns = fault.since_ns, fault.until_ns or story.span_ns[1]
+        if description is not None and all(bar.kind != "lost" for bar in bars):
+            for fault in description.incident.faults_of(node, *span):
+                during_ns = fault.since_ns, fault.until_ns or description.span_ns[1]
                 add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
-    colours, during = member_colours(nodes), None if story is None else story.span_ns
+    colours, during = member_colours(nodes), None if description is None else description.span_ns
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     found = [*missing, *bands(periods, *span)]
     outages = [band for band in found if band.outage]
     if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
         lanes.append(("No writes", _shades(outages, span, clock)))
     graphs = [
-        graph(shown, lines, span, colours, during, story.incident.nodes if story else ())
+        graph(shown, lines, span, colours, during, description.incident.nodes if description else ())
         for shown, lines in curves.graphs(summary.end)
     ]
-    marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
+    marks = [round(percent(mark.at_ns, span), 2) for mark in (() if description is None else description.marks)]
     return Chart(
         lanes,
         max(0, len(nodes) - MAX_LANES),

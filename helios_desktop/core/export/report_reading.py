@@ -29,7 +29,7 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.state_at import all_roles
 
-MAX_STORY_EVENTS: Final = 10_000
+MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
 """Shares of the progress bar."""
@@ -94,9 +94,9 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: Range, *, is_las
         job.update(
             _SESSIONS_SHARE * max(0, (found[-1].at_ns if found else part.first_ns) - span[0]) / (span[1] - span[0])
         )
-        if len(found) >= MAX_STORY_EVENTS:
+        if len(found) >= MAX_INCIDENT_EVENTS:
             break
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
-    is_cut = len(found) >= MAX_STORY_EVENTS
+    is_cut = len(found) >= MAX_INCIDENT_EVENTS
     roles = all_roles(reader, part.run, part.first_ns, after.state)
     return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut)

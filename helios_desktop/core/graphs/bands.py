@@ -71,7 +71,10 @@ def _bands_of(period: Period) -> Iterator[Band]:
 
 def label_order(found: Sequence[Band]) -> list[Band]:
     """Return the bands that have a label: the proved ones first, and of those the longest."""
-    return sorted((band for band in found if band.outage), key=lambda one: (not one.proved_ns, one[0] - one[1]))
+    return sorted(
+        (band for band in found if band.outage),
+        key=lambda candidate: (not candidate.proved_ns, candidate[0] - candidate[1]),
+    )
 
 
 def label_sides(band: Band, found: Sequence[Band], scale: TimeScale, width_px: float) -> list[tuple[float, int]]:

@@ -65,11 +65,11 @@ class VisibleData(NamedTuple):
 
     now_ns:     the time that is shown: data after it is only there in a replay
     stopped:    why nothing is committed now, "" unless writes are proved to be stopped
-    studied:    the time of an incident, or the range that the user selected. Its extreme replaces the latest value
+    focus_s:    the time of an incident, or the range that the user selected. Its extreme replaces the latest value
     pointed_ns: the time under the pointer, None if there is none
     node:       show only the lines of this node
     blind_ns:   since when no server has reported anything, None if one does
-    affected:   the members of the studied incident. Its extreme is theirs, and names no other member
+    affected:   the members of the focused incident. Its extreme is theirs, and names no other member
     absence:    explains why a graph is empty at a time in epoch nanoseconds
     """
 
@@ -78,7 +78,7 @@ class VisibleData(NamedTuple):
     now_ns: int
     state: ClusterState
     stopped: str = ""
-    studied: Span | None = None
+    focus_s: Span | None = None
     pointed_ns: int | None = None
     node: str | None = None
     blind_ns: int | None = None
@@ -242,13 +242,13 @@ class GraphRow:
         values = line.visible.values if len(line.visible.values) else line.points.y
         if math.isnan(usual := self._usual_outside(line)):
             usual = median(
-                evenly_spread(line.samples.values if self.data.studied else values)
+                evenly_spread(line.samples.values if self.data.focus_s else values)
             )  # a selected spike is not usual
         return LegendRow(line.line, None, usual, float(values.max()))
 
     def _usual_outside(self, line: ShownLine) -> float:
-        """Return the median of the visible values before the studied time, or else after it; NaN without any."""
-        since_s, until_s = self.data.studied or (-math.inf, math.inf)
+        """Return the median of the visible values before the focused time, or else after it; NaN without any."""
+        since_s, until_s = self.data.focus_s or (-math.inf, math.inf)
         times_s, values, _breaks_s = line.visible
         before, after = values[times_s < since_s], values[times_s > until_s + SUMMED_UP_S]
         usual = before if len(before) else after[1:]  # the first sample after that time can still sum up a part of it
@@ -295,13 +295,13 @@ class GraphRow:
         data = self.data
         if data.node is not None:
             return f"No data about {data.node}"
-        return "No data in this period" if data.studied else data.absence(self.definition, data.state, data.now_ns)
+        return "No data in this period" if data.focus_s else data.absence(self.definition, data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
         data, text = self.data, self.definition.value_text
         if self.is_off:
             return GraphReading("Off", is_old=True)
-        if self.definition.key == COMMIT_RATE and data.stopped and not data.studied:
+        if self.definition.key == COMMIT_RATE and data.stopped and not data.focus_s:
             return GraphReading(text(0.0), data.stopped, is_critical=True)
         if reading := self._highest(data.end_s):
             indices = [
@@ -335,10 +335,10 @@ class GraphRow:
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
 
     def extreme(self) -> GraphReading | None:
-        """Return the extreme value of the studied time, and what is usual for its line outside of that time."""
-        if self.data.studied is None:
+        """Return the extreme value of the focused time, and what is usual for its line outside of that time."""
+        if self.data.focus_s is None:
             return None
-        since_s, until_s = self.data.studied
+        since_s, until_s = self.data.focus_s
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
         found: list[tuple[float, float, str, float]] = []
         unseen_s = 0.0

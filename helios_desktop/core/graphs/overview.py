@@ -1,4 +1,4 @@
-"""A graph in one row of a list: its present value, and the course of its highest line."""
+"""A graph in one row of a list: its present value, and a sparkline of its highest line."""
 
 import math
 from collections.abc import Collection
@@ -26,12 +26,12 @@ class GraphOverview(NamedTuple):
 
     value:  "" if there is none in the visible range
     note:   the rate of a counter, or what the value is, such as `on node2`; the age of a value that `is_old`
-    course: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
+    sparkline: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
     """
 
     value: str
     note: str
-    course: Array
+    sparkline: Array
     is_off: bool
     is_old: bool = False
 
@@ -40,7 +40,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     """Return the overview of a graph in the visible range. `keys` are those of all series in it."""
     since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
     edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
-    course, valid_s = np.full(COLUMNS, np.nan), definition.valid_s
+    sparkline, valid_s = np.full(COLUMNS, np.nan), definition.valid_s
     is_rare = math.isinf(valid_s)  # it has a value only when something happens
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str, str]] = []
@@ -55,7 +55,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
             ]
         )
         drawn = growth(samples) if line.key.kind == "counter" else samples
-        course = np.fmax(course, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
+        sparkline = np.fmax(sparkline, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
         node = data.state.nodes.get(line.key.name) if line.key.kind == "lag" else None
         is_unknown = data.blind_ns is not None or (node is not None and node.lag is None and now_s == data.now_ns / NS)
         if (value := _present(samples, now_s, valid_s)) is not None and not is_unknown:
@@ -64,14 +64,14 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         elif len(samples.times_s):
             old.append((float(samples.times_s[-1]), float(samples.values[-1])))
     if is_off or not (latest or old):
-        return GraphOverview("", "", course, is_off)
+        return GraphOverview("", "", sparkline, is_off)
     # The value of a counter is its total, and not the rate that its graph has.
     is_raw = lines[0].key.kind in ("gauge", "counter")
     text = _raw_text if is_raw else definition.value_text
     if not latest:
         at_s, value = max(old)
         age = rough_age_text(data.now_ns - round(at_s * NS))
-        return GraphOverview(text(value), f"{age} ago", course, is_off, is_old=True)
+        return GraphOverview(text(value), f"{age} ago", sparkline, is_off, is_old=True)
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1
@@ -81,7 +81,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         is_highest = value != min(latest)[0]
     elif is_rare:
         note = "last"
-    return GraphOverview(text(value), note or (whose if is_highest else ""), course, is_off)
+    return GraphOverview(text(value), note or (whose if is_highest else ""), sparkline, is_off)
 
 
 def _raw_text(value: float) -> str:

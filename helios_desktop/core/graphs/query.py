@@ -181,7 +181,7 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation |
         message = report.measured if topic is None else (known := part[topic]) and known.observation
         if message and key.observer in ("", observer.name) and message.received_ns <= at_ns + SAME_TIME_NS:
             found.append((message.received_ns >= at_ns - SAME_TIME_NS, report.has_role(Role.LEADER), message))
-    return max(found, key=lambda one: one[:2])[2] if found else None
+    return max(found, key=lambda candidate: candidate[:2])[2] if found else None
 
 
 def _incidents_of(events: Iterable[tuple[int, Event | None]]) -> tuple[IncidentMark, ...]:

@@ -99,22 +99,22 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
     if os.path.isdir(path):  # noqa: PTH112 - never raises. For a folder, Windows reports “permission denied”
         return RecordingError(f"{path} is a folder. Choose a recording, a file named *.helios.")
     if isinstance(error, SeparateWalError):
-        sentence = (
+        message = (
             f"Cannot open {path}: {reason_of(error)}. "
             f"Copy it together with {path.name}{WAL_SUFFIX} to a writable folder."
         )
-        return RecordingError(sentence)
+        return RecordingError(message)
     if isinstance(error, LaterFormatError):
-        sentence = f"Cannot open {path}: {reason_of(error)}. Update Helios Desktop on this machine."
+        message = f"Cannot open {path}: {reason_of(error)}. Update Helios Desktop on this machine."
     elif isinstance(error, SchemaError):
-        sentence = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."
+        message = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."
     elif isinstance(error, UnsupportedSqliteError):
-        sentence = f"Cannot open {path}: {error}. {error.ADVICE}"
+        message = f"Cannot open {path}: {error}. {error.ADVICE}"
     elif isinstance(error, PermissionError):
-        sentence = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
+        message = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
     else:
-        sentence = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected, then try again."
-    return RecordingError(sentence)
+        message = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected, then try again."
+    return RecordingError(message)
 
 
 @contextmanager
@@ -156,10 +156,8 @@ def unwritable(path: Path, error: Failure) -> RecordingError:
         return RecordingError(
             f"Cannot write {path}: its source is damaged. Check that with: helios-desktop info --check"
         )
-    sentence = (
-        f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
-    )
-    return RecordingError(sentence)
+    message = f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
+    return RecordingError(message)
 
 
 class Progress:
@@ -263,7 +261,7 @@ def _check_header(path: Path) -> None:
     log, size = Path(f"{path.resolve()}{WAL_SUFFIX}"), path.stat().st_size
     is_logged, is_one_page = header[18:19] == b"\x02", size == int.from_bytes(header[16:18])
     if is_logged and is_one_page and header[68:72] == bytes(4) and not log.exists():
-        # If a recorder is killed early, everything is still in the log, even the application id.
+        # If an appender is killed early, everything is still in the log, even the application id.
         raise RecordingError(f"{path} is empty without {log.name}, which was beside it. Copy that to the same folder.")
     if len(header) < _HEADER_BYTES or size < _min_size(header):
         raise DamagedError("its end is missing")

@@ -49,7 +49,7 @@ _IS_AFTER_HOLE: Final = (
 
 @dataclass(frozen=True)
 class RunRow:
-    """One run of a recorder.
+    """One run of an appender.
 
     ended_ns:        None while it is recording, or if the program was killed
     clock_change_ns: by how much the clock was set before it, if it began because of that

@@ -236,8 +236,8 @@ class RecordingStatus:
 
 
 @dataclass(frozen=True)
-class RecorderRun:
-    """What a journal stores about one run of a recorder.
+class RunInfo:
+    """What a journal stores about one run of an appender.
 
     fold:  the version of the fold that derives its events
     about: facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line)
@@ -258,7 +258,7 @@ class WriterThread:
     def __init__(
         self,
         path: Path,
-        run: RecorderRun,
+        run: RunInfo,
         queue: WriteQueue,
         retention: Retention,
         connect: Callable[[Path], sqlite3.Connection] = open_journal,

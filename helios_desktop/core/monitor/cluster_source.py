@@ -34,7 +34,7 @@ class ClusterSource(Protocol):
         """Return the data of the graphs."""
 
     @property
-    def history(self) -> Path | None:
+    def recording_path(self) -> Path | None:
         """Return the file with older events, by the same numbers; None if nothing is recorded."""
 
     @property

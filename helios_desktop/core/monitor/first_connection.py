@@ -66,13 +66,13 @@ def failure_kind(cause: Cause) -> FailureKind:
 
 @dataclass(frozen=True)
 class ConnectionFailure:
-    """A failed first connection. `sentence` is for the user, and has no secrets.
+    """A failed first connection. `summary` is for the user, and has no secrets.
 
     is_outage: the cluster may be down, so it is worth watching
     """
 
     kind: FailureKind
-    sentence: str
+    summary: str
     is_outage: bool = False
 
 
@@ -144,13 +144,13 @@ class FirstConnection:
         name, proved = observer.name, " ".join(condition.text for condition in observer.report.conditions)
         if observer.connection.phase in _FAILED_PHASES:
             explanation = failure_message(observer)
-            kind, sentence = failure_kind(observer.connection.cause), str(explanation)
+            kind, summary = failure_kind(observer.connection.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
-                kind, sentence = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
-            self._failures[name] = ConnectionFailure(kind, proved or sentence, self._is_outage(observer))
+                kind, summary = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
+            self._failures[name] = ConnectionFailure(kind, proved or summary, self._is_outage(observer))
         elif observer.is_down:
-            sentence = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
-            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or sentence, is_outage=True)
+            summary = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
+            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or summary, is_outage=True)
         elif observer.connection.phase in CONNECTED:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
@@ -198,7 +198,7 @@ def _no_connection() -> ConnectionFailure:
 def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> ConnectionFailure:
     """Return one error for all servers. If there are several, each has a line of its own."""
     kind = min(failure.kind for failure in failures.values())
-    lines = [f"{name}: {failure.sentence}" for name, failure in failures.items()]
+    lines = [f"{name}: {failure.summary}" for name, failure in failures.items()]
     # A refused login would be refused by the others, too.
     is_outage = kind >= FailureKind.NO_STATUS and any(failure.is_outage for failure in failures.values())
     if len(lines) == 1:

@@ -185,8 +185,8 @@ class Fleet:
             opened.is_ready.set()
             self._notify()
 
-        def on_message(sentence: str) -> None:
-            opened.message = sentence
+        def on_message(message: str) -> None:
+            opened.message = message
             opened.is_ready.set()
             self._notify()
 

@@ -5,7 +5,7 @@ The path of an observation:
 1. A `SourceSession` per server (`MemberSessions`) observes messages, REST responses and changes of its connection.
 2. The `Feed` decides what is applied: these observations, or those that a gateway passes on (`feeds.py`).
 3. `ClusterProjection` folds it into the state, the event log and the series.
-4. `LiveRecorder` records it.
+4. `ProjectionWriter` records it.
 5. `Monitor` passes it to its listeners, such as the window.
 
 Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
@@ -26,10 +26,10 @@ from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
@@ -51,7 +51,7 @@ from helios_desktop.core.monitor.feeds import DirectFeed, Feed, RelayedFeed
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.member_sessions import MemberSessions
 from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
-from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
+from helios_desktop.core.recordings.projection_writer import ProjectionWriter, checkpoint_of
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.pace import Pace
@@ -83,7 +83,7 @@ _log = logging.getLogger(__name__)
 
 
 class Monitor:
-    """Watches one cluster while `run` runs, and records it if it has a recorder.
+    """Watches one cluster while `run` runs, and records it if it has an appender.
 
     All methods must be called on the event loop of `run`.
 
@@ -98,7 +98,7 @@ class Monitor:
         *,
         now_ns: Callable[[], int],
         rng: random.Random,
-        recorder: Recorder | None = None,
+        appender: JournalAppender | None = None,
         refused: RefusedPasswords | None = None,
         wall_ns: Callable[[], int] | None = None,
         fetch_history: HistoryFetcher | None = None,
@@ -107,7 +107,7 @@ class Monitor:
         """Prepare a monitor; `run` connects.
 
         now_ns:        the time by a clock that is never set, for the timeouts of the connections
-        recorder:      must be open; `close_recording` closes it
+        appender:      must be open; `close_recording` closes it
         refused:       shared by all monitors of the program
         wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
         fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
@@ -120,10 +120,10 @@ class Monitor:
         events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
         self._projection = (
             blank_projection(now_ns() if config.past is None else config.past.since_ns, max_events=events)
-            if recorder is None
-            else blank_projection(recorder.started_ns, recorder.first_event, events)
+            if appender is None
+            else blank_projection(appender.started_ns, appender.first_event, events)
         )
-        self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
+        self._journal = None if appender is None else ProjectionWriter(appender, self._projection)
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
         self._known = KnownMembers(config, folder) if folder is not None and _connects_to_members(config) else None
@@ -169,14 +169,14 @@ class Monitor:
         return self._projection.series
 
     @property
-    def history(self) -> Path | None:
+    def recording_path(self) -> Path | None:
         """Return the journal; None if nothing is recorded."""
-        return None if self._journal is None else self._journal.recorder.path
+        return None if self._journal is None else self._journal.appender.path
 
     @property
     def recording(self) -> RecordingStatus | None:
         """Return the status of the recording; None if there is none."""
-        return None if self._journal is None else self._journal.recorder.status
+        return None if self._journal is None else self._journal.appender.status
 
     @property
     def knows_members(self) -> bool:
@@ -235,7 +235,7 @@ class Monitor:
         # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
         self.pace.follow(throttle.level, self.clock.steady_ns(), is_calm=not self.state.open_incidents)
         if self._journal is not None:
-            self._journal.recorder.set_overloaded(is_overloaded=throttle.level > 0)
+            self._journal.appender.set_overloaded(is_overloaded=throttle.level > 0)
 
     def listen(self, listener: Listener) -> Callable[[], None]:
         """Call `listener` for each observation. Return a function that stops this."""
@@ -409,10 +409,10 @@ class Monitor:
     async def _fetch_history(self) -> None:
         """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
         session = next(iter(self._sessions.gateways.values()))
-        if self._history_fetcher is None or self.history is None:
+        if self._history_fetcher is None or self.recording_path is None:
             return
         try:
-            await self._history_fetcher(self.history, session.download_recording, self._notify_of_jump)
+            await self._history_fetcher(self.recording_path, session.download_recording, self._notify_of_jump)
         except (CallError, RecordingError, *FAILURES) as error:
             _log.warning("the recorder's history was not fetched: %s", error)
 
@@ -446,17 +446,17 @@ class Monitor:
     def put_note(self, note: Note) -> None:
         """Save a bookmark or note in the journal, if there is one. It replaces the one with the same ID."""
         if self._journal is not None:
-            self._journal.recorder.put_note(note)
+            self._journal.appender.put_note(note)
 
     def remove_note(self, note_id: int) -> None:
         """Delete a note from the journal."""
         if self._journal is not None:
-            self._journal.recorder.remove_note(note_id)
+            self._journal.appender.remove_note(note_id)
 
     async def flush_recording(self) -> None:
         """Wait until everything that was observed so far is in the journal, unless it cannot be written now."""
         if self._journal is not None:
-            await self._journal.recorder.flush()
+            await self._journal.appender.flush()
 
     async def close_recording(self) -> int:
         """Write what is queued, and close the journal. Return how many observations could not be recorded."""
@@ -464,7 +464,7 @@ class Monitor:
         if journal is None:
             return 0
         journal.put_checkpoint()
-        return await journal.recorder.close()
+        return await journal.appender.close()
 
 
 def _connects_to_members(config: ClusterConfig) -> bool:

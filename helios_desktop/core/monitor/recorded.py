@@ -13,12 +13,12 @@ from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import EarlierFormatError
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -30,7 +30,7 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 
-def describe_run(config: ClusterConfig, now_ns: int) -> RecorderRun:
+def describe_run(config: ClusterConfig, now_ns: int) -> RunInfo:
     """Return the description of a recording session that starts now, or with its past."""
     about = {
         "cluster": config.name,
@@ -38,7 +38,7 @@ def describe_run(config: ClusterConfig, now_ns: int) -> RecorderRun:
         "sources": "\n".join(str(address) for address in config.addresses),
         "remarks": "\n".join(config.remarks),
     }
-    return RecorderRun(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
+    return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
 
 
 KEPT_DEMOS: Final = 3
@@ -79,10 +79,10 @@ async def watch(
             fetch_history=fetch_history,
             folder=folder,
         )
-        recorder = Recorder(path, describe_run(config, steady_ns()), limits=limits)
+        appender = JournalAppender(path, describe_run(config, steady_ns()), limits=limits)
         try:
-            if await recorder.open() is not Opening.BUSY:
-                monitor = make_monitor(recorder=recorder)
+            if await appender.open() is not Opening.BUSY:
+                monitor = make_monitor(appender=appender)
                 try:
                     await monitor.run_past()
                     on_monitor(monitor)
@@ -90,7 +90,7 @@ async def watch(
                 finally:
                     await monitor.close_recording()
         finally:
-            await recorder.close()
+            await appender.close()
         monitor = make_monitor()
         on_monitor(monitor)
         on_message(

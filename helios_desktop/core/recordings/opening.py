@@ -43,14 +43,14 @@ class _Readable:
     """A file that can be replayed: the recording, or a rebuilt copy of it.
 
     at_ns:    where the replay begins
-    sentence: what is missing, "" if nothing is
+    warning:  what is missing, "" if nothing is
     remark:   what is worth knowing, but no fault
     """
 
     path: Path
     manifest: Manifest
     at_ns: int | None
-    sentence: str = ""
+    warning: str = ""
     remark: str = ""
 
 
@@ -94,7 +94,7 @@ class Opener:
         except FAILURES as error:
             raise unreadable(path, error) from error
         replay.remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
-        return replay, found.sentence
+        return replay, found.warning
 
     def _find_readable(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
         try:
@@ -102,11 +102,11 @@ class Opener:
                 if _is_intact(reader):
                     manifest, remark = read_manifest(reader), version_remark(reader)
                     found = _Readable(path, manifest, _start_ns(reader, manifest))
-                    return replace(found, sentence=remark) if remark == _LATER else replace(found, remark=remark)
+                    return replace(found, warning=remark) if remark == _LATER else replace(found, remark=remark)
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
         copy = self._rebuild(path, now_ns, progress, is_cancelled)
-        return replace(copy, sentence=f"{path} is damaged. {_COPY}", remark="")
+        return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
 
     def _rebuild(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
         self._copies += 1

@@ -85,7 +85,7 @@ class Replay:
 
     @property
     def log(self) -> EventLog:
-        """Return the events since the last jump. Older ones are in `history`."""
+        """Return the events since the last jump. Older ones are in `recording_path`."""
         return self._position.projection.log
 
     @property
@@ -94,7 +94,7 @@ class Replay:
         return self._position.projection.series
 
     @property
-    def history(self) -> Path:
+    def recording_path(self) -> Path:
         """Return the recording."""
         return self._reader.path
 

@@ -12,19 +12,19 @@ from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
 from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
-from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
 from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.live_recorder import checkpoint_of
+from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
 
 _BATCH: Final = 1_000
-"""The number of observations between two calls of a `Step`."""
-Step = Callable[[int], None]
+"""The number of observations between two calls of a `OnProgress`."""
+OnProgress = Callable[[int], None]
 """Takes the number of observations that are done since its last call. It may raise to cancel."""
 
 
@@ -44,8 +44,8 @@ class SliceStart:
         return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore(), is_restored=True)
 
 
-def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:
-    """Return the state before a slice. `step` is called with 0 regularly; it may raise to cancel."""
+def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> SliceStart:
+    """Return the state before a slice. `on_progress` is called with 0 regularly; it may raise to cancel."""
     run, before = time_slice.run, time_slice.first_seq - 1
     projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
     if (restored := restore_checkpoint(reader, run, before)) is not None:
@@ -54,24 +54,26 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> Sli
         if checkpoint.seq == before:
             return start
         projection, at = start.projection(), checkpoint.seq
-    _advance(projection, replay_steps(reader, run, at, before), step)
+    _advance(projection, replay_steps(reader, run, at, before), on_progress)
     return SliceStart(projection.state, projection.log.end, new_samples(projection.series, {}))
 
 
-def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) -> tuple[CheckpointRow, ...]:
+def start_checkpoints(
+    reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress
+) -> tuple[CheckpointRow, ...]:
     """Return the checkpoints that a copy of this slice needs: its start, and the next one with new samples."""
     run, before = time_slice.run, time_slice.first_seq - 1
     checkpoint = reader.checkpoint(before)
     if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
         return (checkpoint,)
-    start = slice_start(reader, time_slice, step)
+    start = slice_start(reader, time_slice, on_progress)
     state = start.state
     first = CheckpointRow(before, state.now_ns, run.id, start.next_event, FOLD_VERSION, store(state), start.samples)
     following = _first_within(reader, time_slice)
     if following is None:
         return (first,)
     projection = start.projection()
-    _advance(projection, replay_steps(reader, run, before, following.seq), step)
+    _advance(projection, replay_steps(reader, run, before, following.seq), on_progress)
     return first, replace(following, samples=new_samples(projection.series, {}))
 
 
@@ -83,17 +85,17 @@ def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow
     return None if seq is None else reader.checkpoint(seq)
 
 
-def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], step: Step) -> None:
+def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_progress: OnProgress) -> None:
     for count, (_seq, observation, stored) in enumerate(steps):
         if count % _BATCH == 0:
-            step(0)
+            on_progress(0)
         projection.apply(observation, stored)
 
 
 class RunWriter:
     """Folds and writes one run. If the run began earlier, call `add_checkpoint` first. Then call `add` and `finish`.
 
-    step: called with the number of observations that were written
+    on_progress: called with the number of observations that were written
     states_every: number of observations between two checkpoints
     """
 
@@ -101,12 +103,12 @@ class RunWriter:
         self,
         writer: Writer,
         projection: ClusterProjection,
-        step: Callable[[int], None],
+        on_progress: Callable[[int], None],
         states_every: int = CHECKPOINT_EVERY,
     ) -> None:
         self._writer = writer
         self._projection = projection
-        self._step = step
+        self._on_progress = on_progress
         self._states_every = states_every
         self._stored_versions: Versions = {}
         self._waiting: list[Item] = []
@@ -135,7 +137,7 @@ class RunWriter:
     def _write(self) -> None:
         waiting, self._waiting = self._waiting, []
         self._writer.write(waiting)
-        self._step(len(waiting))
+        self._on_progress(len(waiting))
 
     def _checkpoint(self) -> Checkpoint:
         checkpoint = checkpoint_of(self._projection, self._stored_versions)
@@ -143,22 +145,22 @@ class RunWriter:
         return checkpoint
 
 
-def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], step: Step) -> None:
-    """Write these slices, and all gaps and notes. `step` gets the number of observations."""
+def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:
+    """Write these slices, and all gaps and notes. `on_progress` gets the number of observations."""
     for time_slice in slices:
         for part in split_at_holes(reader, time_slice):
-            _write(writer, reader, part, step)
+            _write(writer, reader, part, on_progress)
     writer.write(gaps_within(reader, Within()))
     writer.write([PutNote(note) for note in notes_within(reader, Within())])
 
 
-def _write(writer: Writer, reader: JournalReader, part: TimeSlice, step: Step) -> None:
+def _write(writer: Writer, reader: JournalReader, part: TimeSlice, on_progress: OnProgress) -> None:
     run = part.run
     projection = blank_projection(run.started_ns, run.first_event)
     if part.is_begun:
-        projection = slice_start(reader, part, step).projection()
+        projection = slice_start(reader, part, on_progress).projection()
     writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, part.first_seq)
-    refold = RunWriter(writer, projection, step)
+    refold = RunWriter(writer, projection, on_progress)
     if part.is_begun:
         refold.add_checkpoint()
     refold.add(observation for _seq, observation in reader.observations(part.first_seq - 1, part.last_seq))

@@ -42,7 +42,7 @@ from helios_desktop.core.journal.manifest import Manifest, cluster_meta
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.recordings.reprocess import Step, refold_slices, start_checkpoints
+from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
 
 
 @dataclass(frozen=True)
@@ -188,12 +188,12 @@ def _run_key(time_slice: TimeSlice) -> RunKey:
     return time_slice.run.started_ns, time_slice.run.program
 
 
-def copy_part_of(reader: JournalReader, time_slice: TimeSlice, step: Step) -> CopyPart:
+def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> CopyPart:
     """Return a part with its original numbers, and the checkpoints that it needs at its start."""
     if not time_slice.is_begun:
         return CopyPart(time_slice, time_slice.run.first_event)
     with reading(reader.path):
-        states = start_checkpoints(reader, time_slice, step)
+        states = start_checkpoints(reader, time_slice, on_progress)
     return CopyPart(time_slice, states[0].next_event, states=states)
 
 

@@ -127,7 +127,7 @@ def failed(failure: Failure, server: str = SERVER) -> Verdict:
     message = failure.message(server)
     return Verdict(
         Outcome.FAILED,
-        message.sentence,
+        message.summary,
         message.next_step,
         failure.cause,
         diagnosis=failure.diagnosis,

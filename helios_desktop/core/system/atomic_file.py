@@ -97,18 +97,18 @@ def write_error(path: Path, error: OSError) -> ExportError:
     """Return the error to show after writing to `path` failed."""
     reason = error.strerror or str(error)
     if error.errno in _DISK_FULL:
-        sentence = f"Cannot write {path}: the disk is full. Free some space, or choose another folder."
+        message = f"Cannot write {path}: the disk is full. Free some space, or choose another folder."
     elif error.errno in _NO_PERMISSION:
-        sentence = f"Cannot write {path}: {reason}. Choose another folder, or check permissions."
+        message = f"Cannot write {path}: {reason}. Choose another folder, or check permissions."
     elif error.errno in _NOT_FOUND:
-        sentence = f"Cannot write {path}: the folder does not exist. Create it, or choose another folder."
+        message = f"Cannot write {path}: the folder does not exist. Create it, or choose another folder."
     elif error.errno == errno.EBUSY:
-        sentence = f"{path} is being written by another process. Choose another file name or folder."
+        message = f"{path} is being written by another process. Choose another file name or folder."
     elif error.errno == errno.EISDIR:
-        sentence = f"Cannot write {path}: it is a folder. Add a file name."
+        message = f"Cannot write {path}: it is a folder. Add a file name."
     else:
-        sentence = f"Cannot write {path}: {reason}. Choose another file name or folder."
-    return ExportError(sentence)
+        message = f"Cannot write {path}: {reason}. Choose another file name or folder."
+    return ExportError(message)
 
 
 def _resolve_target(path: Path) -> Path:

@@ -184,20 +184,20 @@ class Context:
             and not explained.cover("", (since_ns, until_ns or _NO_END))
         )
         yield from gaps
-        is_said = self._is_said(events, faults, _Periods(("", _period(row)) for row in (*silent, *gaps)))
+        is_redundant = self._is_redundant(events, faults, _Periods(("", _period(row)) for row in (*silent, *gaps)))
         for row, body in events:
             if row.key not in changed:
-                yield replace(row, kind=RowKind.STEPS) if is_said(row, body) else row
+                yield replace(row, kind=RowKind.STEPS) if is_redundant(row, body) else row
         yield from changed.values()
 
-    def _is_said(
+    def _is_redundant(
         self, events: Sequence[tuple[Row, Fact]], faults: _Periods, silent: _Periods
     ) -> Callable[[Row, Fact], bool]:
         """Return the test of whether an event adds nothing to another row."""
         elected = _Periods((f"{node} {term}", (at_ns, at_ns)) for node, term, at_ns in self._elected.values())
         crashes = _Periods((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
 
-        def is_said(row: Row, body: Fact) -> bool:
+        def is_redundant(row: Row, body: Fact) -> bool:
             node, period = _name(row), _period(row)
             match body:
                 case LeaderChange(term=term):
@@ -211,7 +211,7 @@ class Context:
                 case _:
                     return isinstance(body, ConnectionEvent)
 
-        return is_said
+        return is_redundant
 
     def _start(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
         """Yield the oldest row, which also names the leader if one was reported at once."""

@@ -133,7 +133,7 @@ def _contents(machines: Sequence[_Machine], listed: MemberList, since_ns: int, u
         name = names.get(machine.member_id) or machine.endpoint.address.host
         if machine.error is not None:
             failure = machine.error.failure
-            remarks.append(f"The log of {name} was not read. {failure.message(MEMBER).sentence}")
+            remarks.append(f"The log of {name} was not read. {failure.message(MEMBER).summary}")
         elif own := list(_files(machine, name, until_ns)):
             files += own
             remarks += _remarks(machine.log, name)

@@ -34,7 +34,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         if route.own_failure is None:
             return ok(text)
         message = route.own_failure.message(MEMBER)
-        return note(f"{text} The member's own machine failed: {message.sentence}", message.next_step)
+        return note(f"{text} The member's own machine failed: {message.summary}", message.next_step)
 
     async def try_sudo() -> Verdict:
         await route.prepare()

@@ -29,7 +29,7 @@ from helios_desktop.etcd.logs.findings.warnings import with_warnings
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.timeline.clocks import correct_clocks
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, as_id
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
 from helios_desktop.etcd.logs.timeline.identities import (
     ClusterLogs,
     MemberLog,
@@ -137,7 +137,7 @@ def _merged_times(cluster: ClusterLogs) -> Span | None:
     lines = [
         entry.line
         for entry in entries
-        if entry.line.count > 1 and entry.says in {Says.START, Says.LEADER, Says.ELECTED, Says.LOST}
+        if entry.line.count > 1 and entry.tag in {Tag.START, Tag.LEADER, Tag.ELECTED, Tag.LOST}
     ]
     return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
 

@@ -60,7 +60,7 @@ class Tray(QObject):
     def refresh(self) -> None:
         """Update the icon and its tooltip."""
         self._states = tuple((cluster, *state_of(cluster)) for cluster in self._opened())
-        level = min((level for _one, level, _text in self._states), key=WORST_FIRST.index, default=Health.UNKNOWN)
+        level = min((level for _opened, level, _text in self._states), key=WORST_FIRST.index, default=Health.UNKNOWN)
         if level is not self.level:
             self.level = level
             self.icon.setIcon(level_icon(level))

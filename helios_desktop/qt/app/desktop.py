@@ -119,7 +119,7 @@ async def _main(
         if not is_offscreen:
             program.ask_for = window.questions.ask_for
         notifications = AlertController(app, program, window, settings)
-        asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
+        asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.show_error).handle_loop_error)
         requests = Tasks()
 
         async def shut_down() -> None:
@@ -141,7 +141,7 @@ async def _main(
             if instance is not None:
                 notifications.begin()
                 instance.serve(lambda request: requests.start(_open_request(request, program, host)))
-            restore = partial(session.run, window.say, restores=settings.current.window.reopen)
+            restore = partial(session.run, window.show_error, restores=settings.current.window.reopen)
             await _show(start, host, restore)
         finally:
             # A logout closes the window, sends a signal and ends the display, all at about the same time.
@@ -189,7 +189,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     window.bring_to_front()
     try:
         if request.files:
-            window.say("")
+            window.show_error("")
             await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
         elif request.source.is_demo:
             program.demo_options = request.demo
@@ -206,14 +206,14 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             if config.lacks_login:
                 window.sign_in(config)
             else:
-                window.say("")
+                window.show_error("")
                 await host.connect(config, request.since_ns)
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
-        window.say(why_no_demo(error))
+        window.show_error(why_no_demo(error))
     except (ResolveError, RecordingError, FilesError) as error:
-        window.say(str(error))
+        window.show_error(str(error))
 
 
 async def _leave_empty(_question: Question) -> str:
@@ -234,7 +234,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
         try:
             await host.start_demo()
         except DemoError as error:
-            host.window.say(str(error))
+            host.window.show_error(str(error))
         host.window.start_page.show_demo_starting("requested", is_true=False)
     else:
         # The window covers the terminal, where a question would go unnoticed.
@@ -243,7 +243,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
         try:
             await host.connect(config, start.request.since_ns)
         except FilesError as error:
-            host.window.say(str(error))
+            host.window.show_error(str(error))
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:

@@ -61,14 +61,14 @@ class Program:
         """Return the configuration with the way in which this program asks the user."""
         return config if self.ask_for is None else replace(config, ask=self.ask_for(config))
 
-    async def _watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
+    async def _watch(self, config: ClusterConfig, show: OnMonitor, on_message: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
             remember_login_path(monitor, self.saved_clusters)
             monitor.listen_to_topics(partial(self._save_topics, monitor))
             show(monitor)
 
         await watch(
-            self.asking(config), self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused
+            self.asking(config), self.journals, self.now_ns, show_monitor, on_message, self._limits, self.fleet.refused
         )
 
     def _save_topics(self, monitor: Monitor) -> None:

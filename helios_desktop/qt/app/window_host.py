@@ -43,14 +43,14 @@ class WindowHost:
         self._program = program
         self._session = session
         self.settings = settings
-        self._last_sentence = ""
+        self._last_message = ""
         self._last_monitor: Monitor | None = None
         self._tasks = Tasks()
         self.window = MainWindow(self, app, layout, theme)
         self._navigator = self.window.view.navigator
         self._navigator.changed.connect(self._follow_navigator)
         self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self._close(cluster)))
-        program.secrets.say = self.window.say
+        program.secrets.warn = self.window.show_error
         program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
         self._stop_listening = program.fleet.listen(self._on_fleet_changed)
 
@@ -134,7 +134,7 @@ class WindowHost:
             self._navigator.open_file(replay, recording)
             self._navigator.open_worst_incident()
             if warning:
-                window.say(warning)
+                window.show_error(warning)
 
     async def _close(self, cluster: OpenCluster) -> None:
         await self._program.fleet.close(cluster)
@@ -144,10 +144,10 @@ class WindowHost:
         """Tell the session which cluster is live, and show a new message of it once, so that it can be dismissed."""
         live = live_of(self._navigator.shown)
         self._session.shown = None if live is None else live.cluster
-        sentence = "" if live is None else live.cluster.message
-        if sentence and sentence != self._last_sentence:
-            self.window.say(sentence)
-        self._last_sentence = sentence
+        message = "" if live is None else live.cluster.message
+        if message and message != self._last_message:
+            self.window.show_error(message)
+        self._last_message = message
         monitor = None if live is None else live.monitor
         if monitor is not None and monitor is not self._last_monitor and monitor.config.credentials.is_anonymous:
             self._ask_if_login_is_required(monitor)

@@ -37,7 +37,7 @@ _MAX_RECENT: Final = 8
 _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
 
 
-class ClusterHistory(Struct, frozen=True):
+class LastKnownState(Struct, frozen=True):
     """The last known state of a cluster, and how much of it is recorded.
 
     seen_ns:   when the state was known
@@ -64,7 +64,7 @@ class RecentRecording(Struct, frozen=True):
     size_bytes: int = 0
 
 
-def read_history(journal: Path) -> ClusterHistory | None:
+def read_last_state(journal: Path) -> LastKnownState | None:
     """Return the summary of a journal; None if there is none, if it is empty, or if it cannot be read."""
     if not journal.is_file():
         return None
@@ -79,7 +79,7 @@ def read_history(journal: Path) -> ClusterHistory | None:
                 max((observer.report.reported_ns for observer in state.observers.values()), default=0) or state.now_ns
             )
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
-            return ClusterHistory(
+            return LastKnownState(
                 health.level, health.headline, seen_ns, runs[-1].started_ns, span[0], size_of(journal)
             )
     except RecordingError:
@@ -159,18 +159,18 @@ class SavedClusterRow(RowButton):
             app.focusChanged.connect(self._update)
         self._update()
 
-    def show_history(self, history: ClusterHistory | None, now_ns: int) -> None:
+    def show_last_state(self, last_state: LastKnownState | None, now_ns: int) -> None:
         """Show the summary of the journal; None if nothing is recorded. Before this call, no state is shown."""
-        if history is None:
+        if last_state is None:
             symbol, state = "question", ("Unknown", "never reached")
             self._opened = "Not opened yet", "Nothing recorded"
         else:
-            symbol = _SYMBOLS.get(history.level, "warning")
-            headline = "Was healthy" if history.level is Health.HEALTHY else history.headline
-            state = headline, f"{age_text(now_ns - history.seen_ns)} ago"
-            length = age_text(history.seen_ns - history.first_ns)
-            opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
-            self._opened = opened, f"{length} of history, {size_text(history.size_bytes)}"
+            symbol = _SYMBOLS.get(last_state.level, "warning")
+            headline = "Was healthy" if last_state.level is Health.HEALTHY else last_state.headline
+            state = headline, f"{age_text(now_ns - last_state.seen_ns)} ago"
+            length = age_text(last_state.seen_ns - last_state.first_ns)
+            opened = f"Opened {day_text(last_state.opened_ns, now_ns, self._view.times)}"
+            self._opened = opened, f"{length} of history, {size_text(last_state.size_bytes)}"
         self._symbol, self._state = symbol, state
         self._update()
 
@@ -180,17 +180,17 @@ class SavedClusterRow(RowButton):
         words = (saved_cluster.name, saved_cluster.environment, self._place, *self._state, *self._opened)
         self.setAccessibleName(", ".join(word for word in words if word))
         theme, measures, is_selected = self._view.theme, measures_for(self.window().width()), self.is_selected
-        quiet, word = theme.text_secondary, saved_cluster.environment
+        muted, word = theme.text_secondary, saved_cluster.environment
         self.set_fill(theme.surface if is_selected else None)
         self._name.display(saved_cluster.name or gateways_text(saved_cluster), theme.text, measures.title)
         if saved_cluster.colour:
             self._badge.show_text(word, *environment_colours(theme, word, saved_cluster.colour))
         else:
             self._badge.show_text(word, theme.mark if is_production(word) else None, theme.text)
-        self._mark.display(self._symbol, quiet)
+        self._mark.display(self._symbol, muted)
         for label, line in zip(self._texts, words[2:], strict=True):
-            label.display(line, quiet, measures.body)
-        ink, fill = (theme.background, theme.text) if is_selected else (quiet, theme.surface)
+            label.display(line, muted, measures.body)
+        ink, fill = (theme.background, theme.text) if is_selected else (muted, theme.surface)
         self._button.set_colours(ink, theme.text_tertiary, theme.accent, fill)
 
     @property

@@ -146,13 +146,13 @@ class PaletteDelegate(QStyledItemDelegate):
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
             draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
-        quiet = theme.text_secondary if is_current else theme.text_tertiary
+        muted = theme.text_secondary if is_current else theme.text_tertiary
         hint = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
-        right = draw_text_before(painter, QPointF(room.right() - 20, middle), hint, quiet) - 12
+        right = draw_text_before(painter, QPointF(room.right() - 20, middle), hint, muted) - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
         draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
-        text_colour = quiet if entry.disabled_reason else theme.text
+        text_colour = muted if entry.disabled_reason else theme.text
         left = room.left() + 44
         left = _draw_marked(
             painter, QPointF(left, middle), entry.title, self._model.letters(index.row()), text_colour, right

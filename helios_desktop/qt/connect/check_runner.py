@@ -217,7 +217,7 @@ class _VerdictBox(QFrame):
 
     def __init__(self) -> None:
         super().__init__()
-        self.title, self.detail = make_note(kind="strong"), make_note()
+        self.title, self.detail = make_note(kind="emphasis"), make_note()
         self._outcome: Outcome | None = None
         self.title.setFont(ui_font(TITLE, QFont.Weight.DemiBold))
         self._column = stacked(self.title, self.detail)

@@ -37,7 +37,7 @@ Command = Callable[[], Coroutine[Any, Any, None]]
 class ConnectController:
     """Runs the commands that open a connection as tasks. While one is running, others are ignored.
 
-    say:           shows a failure
+    show_error:    shows a failure
     show_busy:     called when a command starts and ends
     list_saved_clusters: called after the saved clusters changed
     """
@@ -48,14 +48,14 @@ class ConnectController:
         window: QWidget,
         tasks: Tasks,
         *,
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
         show_busy: Callable[[bool], None],
         list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
         self._window = window
         self._tasks = tasks
-        self._say = say
+        self._show_error = show_error
         self._show_busy = show_busy
         self._list_saved_clusters = list_saved_clusters
         self._is_busy = False
@@ -154,7 +154,7 @@ class ConnectController:
         try:
             await command()
         except (AddressError, DemoError, SavedClusterError, TargetError) as error:
-            self._say(str(error))
+            self._show_error(str(error))
         finally:
             self._is_busy = False
             self._show_busy(False)

@@ -97,9 +97,9 @@ class ConnectDialog(ModalDialog):
             self.test.button.setVisible(choice is not LOGS)
             self._on_test_change()
 
-    def show_secret_store(self, sentence: str, *, is_persistent: bool) -> None:
+    def show_secret_store(self, message: str, *, is_persistent: bool) -> None:
         """Show where secrets are stored, once that is known."""
-        show_tip(self.form.keep, sentence)
+        show_tip(self.form.keep, message)
         self.form.keep.setText("Remember password" if is_persistent else "Remember password for this session")
 
     def accept(self) -> None:
@@ -115,8 +115,8 @@ class ConnectDialog(ModalDialog):
         elif self._only_saves or (check is not None and (check.is_ready or self._may_connect_anyway)):
             self._finish()
         elif check is not None and not self.test.is_running and self._was_refused(check):
-            sentence = "This login was just refused. Change it, or choose Test again."
-            self.form.show_error(self.test.summary.field, sentence)
+            message = "This login was just refused. Change it, or choose Test again."
+            self.form.show_error(self.test.summary.field, message)
         else:
             if not self.test.is_running:
                 self._start_test()
@@ -177,8 +177,8 @@ class ConnectDialog(ModalDialog):
             return
         credentials = config.credentials
         if self._only_saves and credentials.username and not credentials.password:
-            sentence = "To test the connection, enter the password or a token. The saved one is not used here."
-            self.form.show_error("password", sentence)
+            message = "To test the connection, enter the password or a token. The saved one is not used here."
+            self.form.show_error("password", message)
         else:
             self.test.start(config)
 

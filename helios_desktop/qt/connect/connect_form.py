@@ -111,7 +111,7 @@ class ConnectForm(QWidget):
         username, password, token = self.username.text().strip(), self.password.text(), clean_token(self._text("token"))
         return Credentials(username if password or not token else "", password, token, is_typed=True)
 
-    def show_error(self, name: str, sentence: str) -> None:
+    def show_error(self, name: str, message: str) -> None:
         """Show a mistake below a field until the next change, and focus it. For "files", the row is found here."""
         if name == "files":
             notes = self._describe_files()
@@ -119,9 +119,9 @@ class ConnectForm(QWidget):
                 (file_field for file_field in FILES if notes[file_field].is_problem),
                 "key_file" if self._text("cert_file") else FILES[0],
             )
-            sentence = notes[name].text if notes[name].is_problem else sentence
+            message = notes[name].text if notes[name].is_problem else message
         self.focus_row(name)
-        self.rows[name].show_note(sentence, is_problem=True)
+        self.rows[name].show_note(message, is_problem=True)
 
     def focus_row(self, name: str) -> None:
         """Bring a row into view, and give the focus to its field."""

@@ -44,9 +44,9 @@ class LogFiles(QWidget):
                 item.setData(Qt.ItemDataRole.UserRole, str(path))
         self._show_change()
 
-    def show_error(self, sentence: str) -> None:
+    def show_error(self, message: str) -> None:
         """Show a mistake below the list until the next change."""
-        show_text(self.note, sentence)
+        show_text(self.note, message)
         show_kind(self.note, "problem")
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -93,12 +93,12 @@ class LogFiles(QWidget):
         buttons.addWidget(self.add_folder)
         buttons.addStretch(1)
         buttons.addWidget(self.remove)
-        strong = ui_font(weight=QFont.Weight.DemiBold)
+        emphasis = ui_font(weight=QFont.Weight.DemiBold)
         source = file_source()
         purpose, commands = ("", ()) if source is None else (source.purpose, source.commands)
-        about = stacked(make_label("What logs show", font=strong), make_note(purpose, kind="dim"))
+        about = stacked(make_label("What logs show", font=emphasis), make_note(purpose, kind="dim"))
         about.addSpacing(PAD)
-        about.addWidget(make_label("Save the log on each member", font=strong))
+        about.addWidget(make_label("Save the log on each member", font=emphasis))
         for name, command in commands:
             text = make_label(command, font=theme_of(self).mono)
             text.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)

@@ -23,8 +23,8 @@ Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "t
 class TargetError(ValueError):
     """The saved cluster or the credentials are invalid. `field` has the mistake; the message is for the user."""
 
-    def __init__(self, field: Field, sentence: str) -> None:
-        super().__init__(sentence)
+    def __init__(self, field: Field, message: str) -> None:
+        super().__init__(message)
         self.field: Field = field
 
 
@@ -36,8 +36,8 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     try:
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
     except AddressError:
-        sentence = "Invalid TLS server name: enter the host name in the server's certificate."
-        raise TargetError("server_name", sentence) from None
+        message = "Invalid TLS server name: enter the host name in the server's certificate."
+        raise TargetError("server_name", message) from None
     tls = Tls(
         saved_cluster.ca_file,
         saved_cluster.cert_file,

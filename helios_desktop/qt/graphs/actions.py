@@ -20,11 +20,11 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
-from helios_desktop.qt.event_rows import Priority, Worker
 from helios_desktop.qt.graphs.graph_list import show_latency, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
+from helios_desktop.qt.worker import Priority, Worker
 
 
 class GraphActions:

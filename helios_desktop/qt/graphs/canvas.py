@@ -40,7 +40,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend import (
     AXIS_PX,
@@ -48,8 +47,8 @@ from helios_desktop.qt.graphs.legend import (
     MENU_PX,
     NAME_GAP_PX,
     TICKS_PX,
+    GraphStyle,
     Legend,
-    Look,
     Marker,
     overhang_px,
     paint_outages,
@@ -57,6 +56,7 @@ from helios_desktop.qt.graphs.legend import (
 )
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
+from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.graphs.selection import GraphSelection, RpcDelegate
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for, scaled
@@ -121,8 +121,8 @@ class GraphCanvas(QWidget):
         self.focus: IncidentFocus | None = None
         self.data = VisibleData((), self.scale, 0, view.state)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
-        self._history = History(self.redraw)
-        self._look = Look(view.theme, self._measures, view.times, view.names, {}, (), ())
+        self._loader = SampleLoader(self.redraw)
+        self._style = GraphStyle(view.theme, self._measures, view.times, view.names, {}, (), ())
         self.drawn: Sequence[Legend] = ()
         self.tables: list[LegendTable] = []
         self.enlarged: str | None = None
@@ -290,7 +290,7 @@ class GraphCanvas(QWidget):
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = {*self.view.state.members, *(line.line.name for line in self.selection.graphs[LATENCY].all_lines)}
         widest = max((measure_text(names.of(name), px) for name in lines), default=0)
-        needed = table_px(widest, self.graphs, px, self._look) + NAME_GAP_PX
+        needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
         return min(max(measures.names, needed), measures.names + measures.gutter // 2)
 
     @property
@@ -312,11 +312,11 @@ class GraphCanvas(QWidget):
     @property
     def is_loading(self) -> bool:
         """Whether the visible range is still being read, or is not drawn yet."""
-        return self._history.is_loading or self._is_stale
+        return self._loader.is_loading or self._is_stale
 
     def close_files(self) -> None:
         """Close the recording."""
-        self._history.close()
+        self._loader.close()
 
     def refresh(self) -> None:
         """Draw what changed, at most once per second, and more rarely while the cluster is calm."""
@@ -371,7 +371,7 @@ class GraphCanvas(QWidget):
 
     def _show_source(self) -> None:
         source = self.view.source
-        self._history.open(None if source is None else source.history)
+        self._loader.open(None if source is None else source.recording_path)
         self.pointed_ns = None
         self._select_focus()
         self.redraw()
@@ -386,7 +386,7 @@ class GraphCanvas(QWidget):
         if source is None:
             return 0.0
         known_ns = start_of(source.series, self.view.now_ns)
-        return min(known_ns, self._history.first_ns or known_ns) / NS
+        return min(known_ns, self._loader.first_ns or known_ns) / NS
 
     def _update(self, source: ClusterSource) -> None:
         view, now_ns = self.view, self.view.now_ns
@@ -395,7 +395,7 @@ class GraphCanvas(QWidget):
         self.range.recorded = (source.first_ns / NS, source.last_ns / NS) if isinstance(source, Replay) else None
         start_s, end_s = self.range.visible(now_ns, self._first_s(), width)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
-        periods = self._history.known(view, source, self.scale)
+        periods = self._loader.known(view, source, self.scale)
         keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
         self.selection.update_source(keys, view.state)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
@@ -408,12 +408,12 @@ class GraphCanvas(QWidget):
         self._is_stale = False
         self.marks = list(self._find_markers(periods, view.theme))
         self.data = self._visible_data(periods)
-        self._look = self._look_of(periods)
+        self._style = self._style_of(periods)
         self._show_all_lines(except_in=self._wanted)
         explained: set[str] = set()
         for graph in self.graphs:
             graph.update(self.data)
-            if graph.absence and self._history.is_loading:
+            if graph.absence and self._loader.is_loading:
                 graph.absence = "Loading…"
             elif graph.absence and graph.absence in explained:
                 graph.absence = "No data"
@@ -435,8 +435,8 @@ class GraphCanvas(QWidget):
             now_ns = max(self._drawn_ns, periods[-1].until_ns)
             since_ns, outage = focus.incident.since_ns, focus.incident.outage
             since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
-            studied = since_ns / NS, (focus.incident.over_ns or now_ns) / NS
-            data = VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self._read_ns)
+            focus_s = since_ns / NS, (focus.incident.over_ns or now_ns) / NS
+            data = VisibleData(periods, self.scale, now_ns, view.state, focus_s=focus_s, pointed_ns=self._read_ns)
             return data._replace(affected=focus.incident.nodes)
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         return VisibleData(
@@ -452,7 +452,7 @@ class GraphCanvas(QWidget):
             absence=graph_absence,
         )
 
-    def _look_of(self, periods: Sequence[Period]) -> Look:
+    def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
         view, scale = self.view, self.scale
         markers = [marker for _mark, marker in self.marks]
         if self.focus is not None:
@@ -470,7 +470,7 @@ class GraphCanvas(QWidget):
         states = (view.state, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
         shaded = bands(periods, scale.since_ns, scale.until_ns)
-        return Look(
+        return GraphStyle(
             view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, shaded, markers
         )
 
@@ -482,9 +482,9 @@ class GraphCanvas(QWidget):
         others_px = min(self._graph_px, max(_MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE))) + GAP_PX
         size = QSize(self.gutter + self._plot_px, self.height())
         areas = self.stack.arrange(size, self.gutter, lanes_px, len(graphs), others_px)
-        self.drawn = [Legend(graph, area, self._look) for graph, area in zip(graphs, areas, strict=True)]
+        self.drawn = [Legend(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
         self.stack.box.setYRange(-self.marks_px / lane_px, (self.axis_area.top() - self.marks_px) / lane_px)
-        self.stack.draw(self.drawn, self.scale, self._look, self._drawn_ns)
+        self.stack.draw(self.drawn, self.scale, self._style, self._drawn_ns)
         self._show_times()
         shown: list[FlatButton] = []
         for graph, area in zip(graphs, areas, strict=True):
@@ -582,7 +582,7 @@ class GraphCanvas(QWidget):
             return
         if not self.view.has_graphs:
             area = QRectF(self.gutter, self.marks_px, self._plot_px, self.axis_area.top() - self.marks_px)
-            paint_outages(painter, self._look, self.scale, area)
+            paint_outages(painter, self._style, self.scale, area)
         self._paint_marks(painter)
         self._paint_lanes(painter)
         for graph in self.drawn:
@@ -627,11 +627,11 @@ class GraphCanvas(QWidget):
             if lane is None:
                 draw_text(painter, 0, y, "Leader", theme.text_secondary, measures.body)
             else:
-                self.lanes.paint_name(painter, self._look, lane, y, has_role=has_role, is_past=is_past)
+                self.lanes.paint_name(painter, self._style, lane, y, has_role=has_role, is_past=is_past)
             painter.save()
             painter.translate(self.gutter, y)
             painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
-            self.lanes.paint(painter, self._look, lane, is_past=is_past)
+            self.lanes.paint(painter, self._style, lane, is_past=is_past)
             painter.restore()
         if view.has_position:
             now_x = self.scale.clip(self.view.now_ns)
@@ -687,7 +687,9 @@ class GraphCanvas(QWidget):
             flags.append(flag(pointed_ns, self._time_text(pointed_ns), theme.surface, theme.text))
         if self.range.selected is None and not view.is_replay:
             flags.insert(0, flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0))
-        return [one for at, one in enumerate(flags, 1) if not any(one[0].intersects(later[0]) for later in flags[at:])]
+        return [
+            flag for at, flag in enumerate(flags, 1) if not any(flag[0].intersects(later[0]) for later in flags[at:])
+        ]
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

@@ -10,7 +10,7 @@ from PySide6.QtGui import QFontMetrics, QPainter
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import Look
+from helios_desktop.qt.graphs.legend import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 
 _ROOM_DIGITS: Final = 18
@@ -32,14 +32,14 @@ class DateAxis(pg.AxisItem):
         self.setCursor(Qt.CursorShape.OpenHandCursor)
         box.scene().addItem(self)
 
-    def draw(self, area: QRectF, look: Look, now_ns: int) -> None:
+    def draw(self, area: QRectF, style: GraphStyle, now_ns: int) -> None:
         """Fill this area of the scene. Relative times are counted back from `now_ns`."""
-        self._times, self._now_s, font = look.times, now_ns / NS, ui_font(look.measures.axis)
+        self._times, self._now_s, font = style.times, now_ns / NS, ui_font(style.measures.axis)
         digit_px = QFontMetrics(font).horizontalAdvance("0")
         self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))
         offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        self.setTextPen(style.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setHeight(max(round(area.height()), QFontMetrics(font).height()))
         self.setGeometry(area)
 

@@ -50,8 +50,8 @@ _SIGN_PX: Final = 28
 _VALUE_PX: Final = 60
 _NOTE_PX: Final = 62
 _NAME_PX: Final = 176
-_MAX_COURSE_PX: Final = 120
-_COURSE_HEIGHT: Final = 0.55
+_MAX_SPARKLINE_PX: Final = 120
+_SPARKLINE_HEIGHT: Final = 0.55
 
 
 class ListedGraph(NamedTuple):
@@ -254,7 +254,7 @@ class GraphList(QListView):
 
 
 class _GraphDelegate(QStyledItemDelegate):
-    """Paints a heading, or name, course, note, value and sign of a graph."""
+    """Paints a heading, or name, sparkline, note, value and sign of a graph."""
 
     def __init__(self, listed: GraphList, panel: GraphsPanel) -> None:
         super().__init__(listed)
@@ -316,21 +316,21 @@ class _GraphDelegate(QStyledItemDelegate):
             width = draw_text(None, QPointF(), overview.value, ink, px, MEDIUM)
             draw_text(painter, at - QPointF(width, 0), overview.value, ink, px, MEDIUM)
             before = at - QPointF(max(_VALUE_PX * scale, width + ICON_PX / 2), 0)
-            room = (_NOTE_PX + _MAX_COURSE_PX / 2) * scale
+            room = (_NOTE_PX + _MAX_SPARKLINE_PX / 2) * scale
             note = QFontMetricsF(ui_font(px)).elidedText(overview.note, Qt.TextElideMode.ElideMiddle, room)
             end = min(end, draw_text_before(painter, before, note, theme.text_tertiary, px) - ICON_PX / 2)
         start = max(
-            area.left() + _NAME_PX * scale, area.right() - _SIGN_PX - (_VALUE_PX + _NOTE_PX + _MAX_COURSE_PX) * scale
+            area.left() + _NAME_PX * scale, area.right() - _SIGN_PX - (_VALUE_PX + _NOTE_PX + _MAX_SPARKLINE_PX) * scale
         )
-        # Names can differ only in the labels at their end, so they matter more than the course.
+        # Names can differ only in the labels at their end, so they matter more than the sparkline.
         start = max(start, min(end, area.left() + measure_text(row.title, px) + ICON_PX))
         room = start - area.left() - ICON_PX / 2
         title = QFontMetricsF(ui_font(px)).elidedText(row.title, Qt.TextElideMode.ElideMiddle, room)
         draw_text(painter, QPointF(area.left(), middle), title, theme.text, px)
-        known = np.flatnonzero(~np.isnan(overview.course))
+        known = np.flatnonzero(~np.isnan(overview.sparkline))
         if len(known) and end > start + ICON_PX:
-            values = overview.course[known] - min(0.0, overview.course[known].min())
-            height = area.height() * _COURSE_HEIGHT
+            values = overview.sparkline[known] - min(0.0, overview.sparkline[known].min())
+            height = area.height() * _SPARKLINE_HEIGHT
             draw_graph(
                 painter,
                 QRectF(start, round(middle - height / 2) + 0.5, end - start, round(height)),

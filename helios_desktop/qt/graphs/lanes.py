@@ -24,7 +24,7 @@ from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.legend import Look
+from helios_desktop.qt.graphs.legend import GraphStyle
 from helios_desktop.qt.graphs.painting import (
     draw_dashes,
     draw_hatch,
@@ -95,10 +95,10 @@ class Lanes:
             for node, parts in member_lanes(periods, self.leads, scale.since_ns).items()
         ]
 
-    def paint(self, painter: QPainter, look: Look, lane: Lane | None, *, is_past: bool) -> None:
+    def paint(self, painter: QPainter, style: GraphStyle, lane: Lane | None, *, is_past: bool) -> None:
         """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
-        theme, measures = look.theme, look.measures
-        captions = [] if lane is None else list(self._paint_cause(painter, look, lane.node))
+        theme, measures = style.theme, style.measures
+        captions = [] if lane is None else list(self._paint_cause(painter, style, lane.node))
         if lane is not None:
             captions += self._paint_roles(painter, theme, lane)
         for left, right, lead in self._lead_boxes:
@@ -106,13 +106,13 @@ class Lanes:
                 draw_horizontal_line(
                     painter, left, 0, right - left, theme.text_tertiary if is_past else theme.accent, 3
                 )
-                word = look.names.of(lead.leader) if lane is None else "leader"
+                word = style.names.of(lead.leader) if lane is None else "leader"
                 texts = (with_term(word, lead.term), word)
                 captions.append(Caption(left, right, texts, theme.text_secondary, theme.background))
             elif lane is None and not lead.is_known and right - left > 1:
                 _draw_unknown(painter, theme, left, right)
         captions += self._paint_trouble(painter, theme, lane)
-        for band in look.bands:
+        for band in style.bands:
             left, right = self._scale.clip(band.since_ns), self._scale.clip(band.until_ns)
             if band.outage is None and right - left > 1:
                 _draw_unknown(painter, theme, left, right, erases=True)
@@ -123,8 +123,8 @@ class Lanes:
             captions.append(Caption(left, right, ("Status is turned off",), theme.text_secondary, theme.surface))
         _draw_captions(painter, measures.axis, captions, self._scale.width_px)
 
-    def _paint_cause(self, painter: QPainter, look: Look, node: str) -> Iterator[Caption]:
-        focus, theme, height = self._focus, look.theme, look.measures.lane
+    def _paint_cause(self, painter: QPainter, style: GraphStyle, node: str) -> Iterator[Caption]:
+        focus, theme, height = self._focus, style.theme, style.measures.lane
         if focus is None:
             return
         for fault in (fault for fault in focus.faults if fault.node == node):
@@ -152,7 +152,11 @@ class Lanes:
     def _paint_trouble(self, painter: QPainter, theme: Theme, lane: Lane | None) -> Iterator[Caption]:
         """Draw the times in which the node was lost, or in which the cluster had no leader."""
         leaderless = (lead for lead in self.leads if lead.is_known and not lead.leader)
-        parts = lane.parts if lane else [Part(LOST_KIND, one.since_ns, one.until_ns, "no leader") for one in leaderless]
+        parts = (
+            lane.parts
+            if lane
+            else [Part(LOST_KIND, period.since_ns, period.until_ns, "no leader") for period in leaderless]
+        )
         for part in parts:
             if part.kind == LOST_KIND and part.since_ns < self._scale.until_ns:
                 left, right = self._scale.clip(part.since_ns), self._scale.clip(part.until_ns)
@@ -163,16 +167,16 @@ class Lanes:
                     )
 
     def paint_name(
-        self, painter: QPainter, look: Look, lane: Lane, middle: float, *, has_role: bool, is_past: bool
+        self, painter: QPainter, style: GraphStyle, lane: Lane, middle: float, *, has_role: bool, is_past: bool
     ) -> None:
         """Write the name of a node into the gutter, with the symbol of its present role if `has_role`."""
-        theme, px, left = look.theme, look.measures.body, 0
+        theme, px, left = style.theme, style.measures.body, 0
         if has_role:
             symbol, colour = ROLE_SYMBOLS[lane.now.role], theme.role_colour(lane.now.role)
             symbol, colour = ("cross", theme.critical) if lane.now.is_lost else (symbol, colour)
             draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
             left = 24
-        name = fit_name(look.names, lane.node, px, look.measures.gutter - left - _GAP_PX, QFont.Weight.Normal)
+        name = fit_name(style.names, lane.node, px, style.measures.gutter - left - _GAP_PX, QFont.Weight.Normal)
         draw_text(painter, left, middle, name, theme.text_secondary, px)
 
     def tip(self, node: str | None, at_ns: int, times: TimeStyle) -> str:

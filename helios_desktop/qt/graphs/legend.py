@@ -45,7 +45,7 @@ class Marker(NamedTuple):
     text: str = ""
 
 
-class Look(NamedTuple):
+class GraphStyle(NamedTuple):
     """What all graphs of a window are drawn with."""
 
     theme: Theme
@@ -64,16 +64,16 @@ class Look(NamedTuple):
 class Legend:
     """The text around `area`, the place of a plot."""
 
-    def __init__(self, graph: GraphRow, area: QRectF, look: Look) -> None:
-        self.graph, self.area, self.look = graph, area, look
+    def __init__(self, graph: GraphRow, area: QRectF, style: GraphStyle) -> None:
+        self.graph, self.area, self.style = graph, area, style
         self._title = "Latency" if graph.definition.key == LATENCY else graph.definition.title  # its menus say more
-        self._room = look.measures.gutter - scaled(TICKS_PX)
-        self.is_title_cut = measure_text(self._title, look.measures.body, QFont.Weight.DemiBold) > self._room
+        self._room = style.measures.gutter - scaled(TICKS_PX)
+        self.is_title_cut = measure_text(self._title, style.measures.body, QFont.Weight.DemiBold) > self._room
 
     def pen_of(self, line: GraphLine) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line."""
-        theme = self.look.theme
-        member = self.look.colours.get(line.member) if line.is_member else None
+        theme = self.style.theme
+        member = self.style.colours.get(line.member) if line.is_member else None
         if member is None:
             is_weak = line.key.is_bound or line.is_faint
             return theme.text_tertiary if is_weak else theme.text, Qt.PenStyle.SolidLine
@@ -83,9 +83,9 @@ class Legend:
 
     def paint(self, painter: QPainter) -> None:
         """Write the reading, and why the graph is empty."""
-        area, look = self.area, self.look
-        y, text = area.top() + area.height() / 4, look.names.shorten(self.graph.absence)
-        draw_text(painter, area.left(), y, text, look.theme.text_tertiary, look.measures.body, max_width=area.width())
+        area, style = self.area, self.style
+        y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.absence)
+        draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
         self._paint_gutter(painter)
 
     def ticks(self) -> list[tuple[float, str]]:
@@ -95,7 +95,7 @@ class Legend:
         return [(share, text if graph.lines else "") for share, text in ticks]
 
     def _paint_gutter(self, painter: QPainter) -> None:
-        graph, area, theme, measures = self.graph, self.area, self.look.theme, self.look.measures
+        graph, area, theme, measures = self.graph, self.area, self.style.theme, self.style.measures
         reading, y = graph.reading, area.top() + 9
         draw_text(
             painter, 0, y, self._title, theme.text, measures.body, weight=QFont.Weight.DemiBold, max_width=self._room
@@ -108,14 +108,14 @@ class Legend:
         y += ui_font(measures.title).pixelSize() + 4
         if reading.value:
             number, unit = split_unit(reading.value) if graph.definition.quantity.unit else (reading.value, "")
-            strong = theme.text_tertiary if reading.is_old else theme.warning if reading.is_high else theme.text
-            strong = theme.critical_text if reading.is_critical else strong
+            emphasis = theme.text_tertiary if reading.is_old else theme.warning if reading.is_high else theme.text
+            emphasis = theme.critical_text if reading.is_critical else emphasis
             weak = theme.text_tertiary if reading.is_old else theme.text_secondary
-            x = draw_text(painter, 0, y, number, strong, measures.title, weight=QFont.Weight.Medium) + 4
+            x = draw_text(painter, 0, y, number, emphasis, measures.title, weight=QFont.Weight.Medium) + 4
             x += draw_text(painter, x, y, unit, weak, measures.title) + 6 if unit else 2
             draw_text(painter, x, y + 1, reading.extreme, theme.text_tertiary, measures.body)
             y += ui_font(measures.title).pixelSize() + 4
-        detail = self.look.names.shorten(reading.detail)
+        detail = self.style.names.shorten(reading.detail)
         draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=self._room + NAME_GAP_PX)
 
 
@@ -138,23 +138,23 @@ def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> l
     return [first + number * step for first, count in groups for number in range(count)]
 
 
-def paint_outages(painter: QPainter, look: Look, scale: TimeScale, area: QRectF) -> None:
+def paint_outages(painter: QPainter, style: GraphStyle, scale: TimeScale, area: QRectF) -> None:
     """Shade the outages in an area that has no graph, each with its words at the bottom if there is room."""
-    px, taken = look.measures.axis, list[Span]()
+    px, taken = style.measures.axis, list[Span]()
 
     def part(since_ns: int, until_ns: int) -> QRectF:
         left = scale.clip(since_ns)
         return QRectF(area.left() + left, area.top(), max(_MIN_BAND_PX, scale.clip(until_ns) - left), area.height())
 
-    for band in reversed(label_order(look.bands)):
-        draw_hatch(painter, part(band.since_ns, band.until_ns), look.theme.mark)
+    for band in reversed(label_order(style.bands)):
+        draw_hatch(painter, part(band.since_ns, band.until_ns), style.theme.mark)
         if band.proved_ns:
-            painter.fillRect(part(*band.proved_ns), look.theme.no_leader_certain)
-    for band in label_order(look.bands)[:MAX_BAND_LABELS]:
+            painter.fillRect(part(*band.proved_ns), style.theme.no_leader_certain)
+    for band in label_order(style.bands)[:MAX_BAND_LABELS]:
         width = measure_text(band.text, px)
-        for edge, way in label_sides(band, look.bands, scale, width):
+        for edge, way in label_sides(band, style.bands, scale, width):
             x = area.left() + edge + 6 * way - width * (way < 0)
             if area.left() <= x <= area.right() - width and all(x > end or x + width < start for start, end in taken):
-                draw_text(painter, x, area.bottom() - px / 2 - 1, band.text, look.label_colour(band), px)
+                draw_text(painter, x, area.bottom() - px / 2 - 1, band.text, style.label_colour(band), px)
                 taken.append((x - 6, x + width + 6))
                 break

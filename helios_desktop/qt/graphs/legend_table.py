@@ -9,7 +9,7 @@ from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixm
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow, LegendRow
-from helios_desktop.qt.graphs.legend import Legend, Look
+from helios_desktop.qt.graphs.legend import GraphStyle, Legend
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
@@ -30,15 +30,15 @@ def _values_px(font_px: int) -> list[int]:
     return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
 
 
-def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, look: Look) -> int:
+def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, style: GraphStyle) -> int:
     """Return the width for names this wide and typical values of these graphs. It does not change with each value."""
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
-    texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(look)
+    texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(style)
     return texts_px + _values_px(font_px)[0] + 3 * _PADDING_PX + _SCROLL_BAR_PX
 
 
-def _has_strokes(look: Look) -> bool:
-    return any(member.stroke != "solid" for member in look.colours.values())
+def _has_strokes(style: GraphStyle) -> bool:
+    return any(member.stroke != "solid" for member in style.colours.values())
 
 
 class LegendTable(QTableWidget):
@@ -71,14 +71,14 @@ class LegendTable(QTableWidget):
 
     def show_rows(self, legend: Legend, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
         """Show the `current` values of a graph under the title `when`, in this place of the parent."""
-        self._graph, px = legend.graph, legend.look.measures.axis + 1
+        self._graph, px = legend.graph, legend.style.measures.axis + 1
         self._rows = rows = legend.graph.legend_rows(leader)
         row_px = ui_font(px).pixelSize() + 5
         titles = when.splitlines()
         fitting = place.height() // row_px - len(titles)
         self.setAccessibleName(f"Values of {legend.graph.definition.title}")
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
-        sender = rows[0].line.sender and f"from {legend.look.names.of(rows[0].line.sender)}"
+        sender = rows[0].line.sender and f"from {legend.style.names.of(rows[0].line.sender)}"
         self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
         if header.styleSheet() != (sheet := header_sheet(px - 1)):
@@ -106,13 +106,13 @@ class LegendTable(QTableWidget):
             self.scrollTo(self.model().index(highest, 0))
 
     def _show_row(self, legend: Legend, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
-        graph, look, theme = legend.graph, legend.look, legend.look.theme
+        graph, style, theme = legend.graph, legend.style, legend.style.theme
         colour, stroke = legend.pen_of(row.line)
         is_hidden = graph.isolated not in (None, row.line.name)
-        has_stroke = _has_strokes(look) and row.line.is_member
+        has_stroke = _has_strokes(style) and row.line.is_member
         room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
         statistic = row.line.name.removeprefix(row.line.member)
-        name = fit_name(look.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
+        name = fit_name(style.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
         values = (row.value, row.usual, row.peak)
         texts = [name + statistic, *_texts(legend, row)]
         for column, (text, value) in enumerate(zip(texts, (None, *values), strict=True)):
@@ -158,7 +158,7 @@ class LegendTable(QTableWidget):
 
 def _texts(legend: Legend, row: LegendRow) -> list[str]:
     text = legend.graph.definition.value_text
-    value, *others = ("\N{EN DASH}" if one is None else text(one) for one in (row.value, row.usual, row.peak))
+    value, *others = ("\N{EN DASH}" if number is None else text(number) for number in (row.value, row.usual, row.peak))
     return ["leader" if row.is_leader else value, *others]
 
 

@@ -126,7 +126,7 @@ class GraphsPanel(GraphCanvas):
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
         """Return the graph at this position, or None."""
-        return next((one.graph for one in self.drawn if one.area.top() <= at.y() < one.area.bottom()), None)
+        return next((legend.graph for legend in self.drawn if legend.area.top() <= at.y() < legend.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:
         at_ns, lane = box.place(at)

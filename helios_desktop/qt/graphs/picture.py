@@ -11,21 +11,21 @@ from helios_desktop.qt.graphs.stack import GraphStack
 
 def graph_picture(shown: Legend, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen."""
-    stack, look, data = GraphStack(None), shown.look, shown.graph.data
+    stack, style, data = GraphStack(None), shown.style, shown.graph.data
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
     size = QSize(round(shown.area.right()), round(shown.area.height()) + GAP_PX + AXIS_PX)
     (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
-    legend = Legend(shown.graph, area, look)
-    stack.draw([legend], data.scale, look, data.now_ns)
+    legend = Legend(shown.graph, area, style)
+    stack.draw([legend], data.scale, style, data.now_ns)
     picture = QImage(
-        (size + QSize(look.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
+        (size + QSize(style.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
     )
     picture.setDevicePixelRatio(table.devicePixelRatioF())
-    picture.fill(look.theme.background)
+    picture.fill(style.theme.background)
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
         legend.paint(painter)
-        draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, look.theme.text_secondary, look.measures.body)
+        draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, style.theme.text_secondary, style.measures.body)
         if not table.isHidden():
             at = table.pos() + QPoint(0, round(area.top() - shown.area.top()))
             table.render(painter, at, QRegion(), QWidget.RenderFlag.DrawChildren)

@@ -58,7 +58,7 @@ class Plot:
     def draw(self, legend: Legend, *, is_effect: bool) -> None:
         """Show the graph of this legend. If `is_effect`, outages are labelled."""
         self._is_effect = is_effect
-        self._legend, graph, look, area = legend, legend.graph, legend.look, legend.area
+        self._legend, graph, style, area = legend, legend.graph, legend.style, legend.area
         axis, scale = graph.axis, graph.data.scale
         self._used.clear()
         low, top = axis.position(np.array([axis.low, axis.top]))
@@ -68,12 +68,12 @@ class Plot:
         self.box.setRange(xRange=[at / NS for at in scale[:2]], yRange=(low - margin, top + margin), padding=0)
         self.box.updateMatrix()  # now, since a new label takes its size from it
         ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
-        self.left.setTickFont(ui_font(look.measures.axis))
-        self.left.setTextPen(look.theme.text_tertiary)
+        self.left.setTickFont(ui_font(style.measures.axis))
+        self.left.setTextPen(style.theme.text_tertiary)
         self.left.setTicks([ticks])
         for position, _text in ticks:  # `showGrid` makes a frame several times slower
-            self._rule(position, 0, pg.mkPen(look.theme.hairline))
-        for marker in look.markers:
+            self._rule(position, 0, pg.mkPen(style.theme.hairline))
+        for marker in style.markers:
             # On the same pixel as its part in the lanes.
             pen = pg.mkPen(marker.colour, dash=[2, 3] if marker.text else None)
             self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pen)
@@ -110,11 +110,11 @@ class Plot:
             region.setRegion((max(since_s, first_s), until_s))
 
     def _draw_regions(self) -> None:
-        graph, look = self._legend.graph, self._legend.look
-        theme, spans = look.theme, [(band.since_ns / NS, band.until_ns / NS) for band in look.bands]
+        graph, style = self._legend.graph, self._legend.style
+        theme, spans = style.theme, [(band.since_ns / NS, band.until_ns / NS) for band in style.bands]
         for since_s, until_s in (*graph.gaps(spans), *spans):
             self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-        for since_ns, until_ns in filter(None, (band.proved_ns for band in look.bands)):
+        for since_ns, until_ns in filter(None, (band.proved_ns for band in style.bands)):
             self._region(since_ns / NS, until_ns / NS, theme.no_leader_certain)
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
@@ -126,7 +126,7 @@ class Plot:
         edges = band_edges(bounds["min"], bounds["max"])
         if edges[0].joins.any():
             fill = self._item("band", 0, lambda: pg.FillBetweenItem(_data_item(), _data_item()))
-            colour = QColor(self._legend.look.theme.text_tertiary)
+            colour = QColor(self._legend.style.theme.text_tertiary)
             colour.setAlphaF(0.12)
             fill.setBrush(colour)
             for curve, edge in zip(fill.curves, edges, strict=True):
@@ -135,12 +135,12 @@ class Plot:
 
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
-        graph, theme = self._legend.graph, self._legend.look.theme
+        graph, theme = self._legend.graph, self._legend.style.theme
         (high,) = graph.axis.position(np.array([graph.definition.high]))  # log mode does not map an `InfiniteLine`
         if graph.definition.high < graph.axis.top:
             self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
-            colour, style = self._legend.pen_of(line.line)
+            colour, stroke = self._legend.pen_of(line.line)
             points = line.points
             is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
             parts = (
@@ -149,13 +149,13 @@ class Plot:
             )
             for part, part_colour in zip(parts, (colour, theme.warning, theme.mark), strict=True):
                 if len(part.x):
-                    self._curve(part, part_colour, style)
+                    self._curve(part, part_colour, stroke)
         if graph.reading.point is not None and graph.reading.is_high:
             at_s, value = graph.reading.point
             self._dots(np.array([at_s]), np.array([value]), theme.warning, 6)
 
-    def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
-        pen, ratio = pg.mkPen(colour, style=style), self.item.getViewWidget().devicePixelRatioF()
+    def _curve(self, points: Polyline, colour: QColor, stroke: Qt.PenStyle) -> None:
+        pen, ratio = pg.mkPen(colour, style=stroke), self.item.getViewWidget().devicePixelRatioF()
         # Copies side by side, one pixel of the device each: Qt takes up to a hundred times as long for a wider pen.
         steps = [step / ratio for step in range(1, round(ratio))]
         for right, up in ((0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)):
@@ -172,29 +172,29 @@ class Plot:
         dots = self._item("dots", 4, _data_item)
         self._set_data(dots, x, y, pen=None, symbol="o", symbolSize=px, symbolPen=None, symbolBrush=colour)
 
-    def _set_data(self, item: Any, x: Array, values: Array, **style: object) -> None:
+    def _set_data(self, item: Any, x: Array, values: Array, **options: object) -> None:
         axis = self._legend.graph.axis
         # Log mode would leave out a 0, so it is raised to the bottom of the axis.
-        item.setData(x, np.maximum(values, axis.low) if axis.is_log else axis.position(values), **style)
+        item.setData(x, np.maximum(values, axis.low) if axis.is_log else axis.position(values), **options)
         item.setLogMode(False, axis.is_log)
 
     def _draw_labels(self) -> None:
-        graph, look, area = self._legend.graph, self._legend.look, self._legend.area
-        theme, definition, scale = look.theme, graph.definition, graph.data.scale
-        self.labels, px = [], ui_font(look.measures.axis).pixelSize()
+        graph, style, area = self._legend.graph, self._legend.style, self._legend.area
+        theme, definition, scale = style.theme, graph.definition, graph.data.scale
+        self.labels, px = [], ui_font(style.measures.axis).pixelSize()
         rows = range(round(area.height()) - px, px // 2, -6)
         if definition.topic is not None:
             for span in graph.off:
-                since = time_text(span.since_ns, clock_style(look.times))
+                since = time_text(span.since_ns, clock_style(style.times))
                 text, x = (
                     f"You turned off {SUBSCRIPTIONS[definition.topic].name} at {since}.",
                     scale.clip(span.since_ns),
                 )
                 self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
-        for band in label_order(look.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
-            sides = label_sides(band, look.bands, scale, measure_text(band.text, look.measures.axis))
-            self._label(band.text, look.label_colour(band), sides, rows)
-        for note in [marker for marker in look.markers if marker.text][-_MAX_NOTE_LABELS:]:
+        for band in label_order(style.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
+            sides = label_sides(band, style.bands, scale, measure_text(band.text, style.measures.axis))
+            self._label(band.text, style.label_colour(band), sides, rows)
+        for note in [marker for marker in style.markers if marker.text][-_MAX_NOTE_LABELS:]:
             x = scale.x_of(note.at_ns)
             self._label(note.text, theme.text_secondary, [(x, -1), (x, 1)], rows[::-1])
         if not graph.lines:
@@ -213,9 +213,9 @@ class Plot:
 
     def _label(self, text: str, colour: QColor, sides: Iterable[tuple[float, int]], rows: Iterable[float]) -> None:
         """Write at the first free place, if there is one. `sides` has an x in pixels, and -1 or 1 for left or right."""
-        graph, look, size = self._legend.graph, self._legend.look, self._legend.area.size()
-        font, width, scale = ui_font(look.measures.axis), measure_text(text, look.measures.axis), graph.data.scale
-        marks = [scale.x_of(marker.at_ns) for marker in look.markers]
+        graph, style, size = self._legend.graph, self._legend.style, self._legend.area.size()
+        font, width, scale = ui_font(style.measures.axis), measure_text(text, style.measures.axis), graph.data.scale
+        marks = [scale.x_of(marker.at_ns) for marker in style.markers]
         lefts = [x + direction * _MARGIN_PX - width * (direction < 0) for x, direction in sides]
         for left in sorted(lefts, key=lambda left: any(left - 3 <= x <= left + width + 3 for x in marks)):
             since_ns, until_ns = scale.at(left - 3), scale.at(left + width + 3)

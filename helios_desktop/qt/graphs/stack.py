@@ -12,7 +12,7 @@ from helios_desktop.core.graphs.definitions import COMMIT_RATE
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.date_axis import DateAxis
-from helios_desktop.qt.graphs.legend import AXIS_PX, Legend, Look
+from helios_desktop.qt.graphs.legend import AXIS_PX, GraphStyle, Legend
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.time_box import TimeBox
 
@@ -53,10 +53,10 @@ class GraphStack(pg.GraphicsLayoutWidget):
             QGraphicsWidget.layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
-    def draw(self, legends: Sequence[Legend], scale: TimeScale, look: Look, now_ns: int) -> None:
+    def draw(self, legends: Sequence[Legend], scale: TimeScale, style: GraphStyle, now_ns: int) -> None:
         """Draw a plot for each legend, and the time axis. Relative times are counted back from `now_ns`."""
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
-        self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), look, now_ns)
+        self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)
         effects = [legend for legend in legends if legend.graph.definition.key == COMMIT_RATE] or legends[-1:]
         for plot, legend in zip(self.plots, legends, strict=False):
             plot.draw(legend, is_effect=legend in effects)

@@ -216,8 +216,8 @@ class RangeDialog(ModalDialog):
         self._range.select(start_ns / NS, end_ns / NS)
         super().accept()
 
-    def _show_problem(self, sentence: str) -> None:
-        show_text(self.problem, sentence)
+    def _show_problem(self, message: str) -> None:
+        show_text(self.problem, message)
         self.problem.show()
         self.fit()
 

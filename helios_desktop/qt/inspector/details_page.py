@@ -55,14 +55,14 @@ class DetailLine(NamedTuple):
     """One line of a list.
 
     label:  a node or a time, at the left
-    strong: the beginning of the text, which is emphasized; `text` is the rest
+    emphasis: the beginning of the text, which is emphasized; `text` is the rest
     right:  the time of a report
-    link:   where a click on the strong part leads, "" for nowhere
+    link:   where a click on the emphasized part leads, "" for nowhere
     below:  HTML that follows the line
     """
 
     label: str
-    strong: str
+    emphasis: str
     text: str = ""
     right: str = ""
     link: str = ""
@@ -332,9 +332,9 @@ class DetailsText(QTextBrowser):
 # --- HTML. All texts are escaped: a server can have written them ------------------------------------------------------
 
 
-def paragraph(strong: str, text: str = "") -> str:
+def paragraph(emphasis: str, text: str = "") -> str:
     """Return a paragraph that begins with emphasized text."""
-    return f"<p>{_emphasized(strong, text)}</p>"
+    return f"<p>{_emphasized(emphasis, text)}</p>"
 
 
 def link_line(text: str, link: str, theme: Theme) -> str:
@@ -362,18 +362,18 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
     return "".join(found)
 
 
-def cited(strong: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
+def cited(emphasis: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
     """Return a statement, and below it its source, with a quote or as a link; "" if there is no statement."""
     below = f'<p class="quote">{html.escape(quote)}</p><p class="faint">{html.escape(source)}</p>' if quote else ""
     below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
-    return f'<p class="item">{_emphasized(strong, text)}</p>{below}' if strong or text else ""
+    return f'<p class="item">{_emphasized(emphasis, text)}</p>{below}' if emphasis or text else ""
 
 
 def numbered(items: Sequence[DetailLine]) -> str:
     """Return a list whose lines have numbers in circles, like the marks above the graphs."""
     rows = "".join(
         f'<tr><td width="25">{_icon(str(number))}</td><td width="68" class="faint">{html.escape(item.label)}</td>'
-        f"<td>{_emphasized(item.strong, item.text)}</td></tr>"
+        f"<td>{_emphasized(item.emphasis, item.text)}</td></tr>"
         for number, item in enumerate(items, 1)
     )
     return _table(rows) if rows else ""
@@ -390,7 +390,7 @@ def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
     rows = []
     right = any(item.right for item in items)
     for item in items:
-        text = _emphasized(item.strong, item.text)
+        text = _emphasized(item.emphasis, item.text)
         if item.link:
             text = f'<a href="{html.escape(item.link)}">{text} <span class="faint">›</span></a>'
         cells = f'<td width="{label_px}">{html.escape(item.label)}</td><td>{text}</td>'
@@ -420,8 +420,8 @@ def _table(rows: str) -> str:
     return f'<table width="100%" cellspacing="0" cellpadding="0">{rows}</table>'
 
 
-def _emphasized(strong: str, text: str) -> str:
-    start = f"<b>{html.escape(strong)}</b>" if strong else ""
+def _emphasized(emphasis: str, text: str) -> str:
+    start = f"<b>{html.escape(emphasis)}</b>" if emphasis else ""
     return f"{start} {html.escape(text)}".strip()
 
 

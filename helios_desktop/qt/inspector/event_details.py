@@ -121,8 +121,8 @@ class EventDetails(DetailsPage):
         if self._event is None and number is not None:
             self._event = self._find_older(number)
         source = self._view.source
-        if self._event is not None and number is not None and source is not None and source.history is not None:
-            self._loading = self._tasks.start(self._load(source.history, number))
+        if self._event is not None and number is not None and source is not None and source.recording_path is not None:
+            self._loading = self._tasks.start(self._load(source.recording_path, number))
         self.redraw()
 
     def show_sample(self, row: Row, key: SeriesKey, found: Callable[[Observation], None]) -> None:
@@ -137,7 +137,7 @@ class EventDetails(DetailsPage):
         self, source: ClusterSource, row: Row, key: SeriesKey, found: Callable[[Observation], None]
     ) -> None:
         message = None
-        if (path := source.history) is None:
+        if (path := source.recording_path) is None:
             near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
             seen = {source.log[number].observation for number in source.log.select(near, source.log.first)}
             message = seen.pop() if len(seen) == 1 else None
@@ -217,12 +217,12 @@ class EventDetails(DetailsPage):
         lasting = {incident.key for incident in self._view.state.open_incidents}
         return "".join(
             link_line(
-                self._view.names.shorten(as_sentence(one.text(), next(iter(one.nodes), ""))),
-                f"{_INCIDENT}{one.opened_ns}",
+                self._view.names.shorten(as_sentence(known.text(), next(iter(known.nodes), ""))),
+                f"{_INCIDENT}{known.opened_ns}",
                 self._view.theme,
             )
-            for one in self._incidents()
-            if one.since_ns <= at_ns and (one.key in lasting or at_ns <= (one.until_ns or 0))
+            for known in self._incidents()
+            if known.since_ns <= at_ns and (known.key in lasting or at_ns <= (known.until_ns or 0))
         )
 
     def _advice(self, event: Event) -> list[Step]:
@@ -312,6 +312,6 @@ def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
     other = related.event
     offset_ns = other.at_ns - event.at_ns
-    strong, text = change_sentence(other)
+    emphasis, text = change_sentence(other)
     text = " ".join(filter(None, (text, _RELATIONS[related.relation])))
-    return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{related.number}")
+    return DetailLine(signed_text(duration_text, offset_ns), emphasis, text, link=f"{_EVENT}{related.number}")

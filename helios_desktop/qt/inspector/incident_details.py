@@ -10,7 +10,7 @@ from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
-from helios_desktop.core.cluster.incidents.story import EvidenceLine, IncidentStory
+from helios_desktop.core.cluster.incidents.description import EvidenceLine, IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.journal.errors import FAILURES
@@ -43,7 +43,7 @@ _SHARES: Final = (0.5, 0.75, 0.9, 0.25)
 
 
 class IncidentDetails(DetailsPage):
-    """Prints the story of the view. Without one, it lists the reports from which the health follows.
+    """Prints the description of the view. Without one, it lists the reports from which the health follows.
 
     It does not repeat what the headline or the title of a past incident says.
     """
@@ -57,45 +57,48 @@ class IncidentDetails(DetailsPage):
         self._loaded: tuple[Path, tuple[int, int]] | None = None
         self._loading: asyncio.Task[None] | None = None
         self.followed.connect(self._open_other)
-        view.story_changed.connect(self.redraw)
+        view.description_changed.connect(self.redraw)
 
     def make_body(self) -> str:
         """Return the sections."""
-        view, story = self._view, self._view.story
+        view, description = self._view, self._view.description
         self.text.setAccessibleDescription("")
-        subject = "" if story is None else str(story.incident.key)
+        subject = "" if description is None else str(description.incident.key)
         if subject != self.subject:
             self.subject, self.opened = subject, ""
-        if story is None:
+        if description is None:
             return self._present()
         short = view.names.shorten
-        is_open = not view.is_past_incident and story.incident.until_ns is None
-        self.title = short(story.why or story.title)
+        is_open = not view.is_past_incident and description.incident.until_ns is None
+        self.title = short(description.why or description.title)
         # The headline is about the present, and only about what matters most.
-        is_named = view.is_past_incident or (is_open and story.title == view.health.headline)
+        is_named = view.is_past_incident or (is_open and description.title == view.health.headline)
         marks = [
-            DetailLine(time_text(mark.at_ns, story.zone), short(mark.what), short(mark.more)) for mark in story.marks
+            DetailLine(time_text(mark.at_ns, description.zone), short(mark.what), short(mark.more))
+            for mark in description.marks
         ]
         # The band says whether writes work now. The panel adds for how long they did not.
-        is_said = is_open and story.incident.outage is None and not story.incident.slow_s
-        what, more = story.impact
+        is_redundant = is_open and description.incident.outage is None and not description.incident.slow_s
+        what, more = description.impact
         impact = cited(what) + (paragraph("", short(more)) if more else "")
         return "".join(
             (
-                "" if is_named else section(short(f"{story.title} {story.duration}"), paragraph("", story.period)),
-                section("Impact on writes", "" if is_said else impact),
+                ""
+                if is_named
+                else section(short(f"{description.title} {description.duration}"), paragraph("", description.period)),
+                section("Impact on writes", "" if is_redundant else impact),
                 section("Timeline", numbered(marks)),
-                self._connectivity(story, is_open=is_open),
-                section("Evidence", *self._evidence(story.evidence)),
-                section("What to do", steps(story.steps, short)),
-                "" if view.is_past_incident else self._others(story) + self._blind_spot(),
+                self._connectivity(description, is_open=is_open),
+                section("Evidence", *self._evidence(description.evidence)),
+                section("What to do", steps(description.steps, short)),
+                "" if view.is_past_incident else self._others(description) + self._blind_spot(),
             )
         )
 
     def copy_text(self) -> None:
-        """Copy the story with full names, or the health with its reports."""
+        """Copy the description with full names, or the health with its reports."""
         view = self._view
-        text = f"{view.health.text}\n{self.text.plain_text}" if view.story is None else view.story.text
+        text = f"{view.health.text}\n{self.text.plain_text}" if view.description is None else view.description.text
         copy_to_clipboard(plain_numbers(text))
 
     def _present(self) -> str:
@@ -134,7 +137,7 @@ class IncidentDetails(DetailsPage):
         text = self._view.names.shorten(self._view.health.blind_spot)
         return section("Blind spots", paragraph("", text) if text else "")
 
-    def _others(self, story: IncidentStory | None) -> str:
+    def _others(self, description: IncidentDescription | None) -> str:
         view = self._view
         found = [
             DetailLine(
@@ -144,9 +147,9 @@ class IncidentDetails(DetailsPage):
                 link=f"incident:{place}",
             )
             for place, incident in enumerate(view.state.open_incidents)
-            if story is None or incident.key != story.incident.key
+            if description is None or incident.key != description.incident.key
         ]
-        return section("Open incidents" if story is None else "Other open incidents", lines(found))
+        return section("Open incidents" if description is None else "Other open incidents", lines(found))
 
     def _open_other(self, link: str) -> None:
         place, incidents = int(link.removeprefix("incident:")), self._view.state.open_incidents
@@ -155,11 +158,11 @@ class IncidentDetails(DetailsPage):
 
     # Connectivity
 
-    def _connectivity(self, story: IncidentStory, *, is_open: bool) -> str:
-        if not story.is_about_network:
+    def _connectivity(self, description: IncidentDescription, *, is_open: bool) -> str:
+        if not description.is_about_network:
             return ""
         view = self._view
-        state = view.state if is_open else self._state_during(story)
+        state = view.state if is_open else self._state_during(description)
         if state is None or not _has_failed_link(state):
             return ""  # the links that work would say that all is well
         width, links = max(200, self.text.viewport().width() - 2 * MARGIN), peer_links(state)
@@ -177,10 +180,12 @@ class IncidentDetails(DetailsPage):
             f'<div class="picture"><img src="{name}" width="{size.width()}" height="{size.height()}"></div>',
         )
 
-    def _state_during(self, story: IncidentStory) -> ClusterState | None:
+    def _state_during(self, description: IncidentDescription) -> ClusterState | None:
         """Return a state in which links failed, once it has been read from the recording."""
         source = self._view.source
-        wanted = None if source is None or source.history is None else (source.history, story.span_ns)
+        wanted = (
+            None if source is None or source.recording_path is None else (source.recording_path, description.span_ns)
+        )
         if wanted != self._loaded:
             self._loaded, self._during = wanted, None
             if self._loading is not None:

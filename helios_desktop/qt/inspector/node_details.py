@@ -146,15 +146,15 @@ class NodeDetails(DetailsPage):
                 continue  # what a peer has logged is in the incidents
             elif name in links:
                 link = links[name]
-                strong = "No response." if link.health is LinkHealth.BROKEN else "It responds."
+                emphasis = "No response." if link.health is LinkHealth.BROKEN else "It responds."
                 if link.health is LinkHealth.UNKNOWN:
-                    strong = "Unknown."
+                    emphasis = "Unknown."
                 details = [f"Median round trip {latency_text(link.latency_ms)}."]
                 if link.health is LinkHealth.BROKEN or link.latency_ms is None:
                     details = [f"{link.reason[:1].upper()}{link.reason[1:]}."] if link.reason else []
                 if link.index is not None:
                     details.append(f"Its log matches up to {amount_text(link.index)}.")
-                yield DetailLine(name, strong, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
+                yield DetailLine(name, emphasis, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
             elif gateway.report.status is not None and gateway.report.status.value.leader == node.id:
                 yield DetailLine(name, "Leader.", f"{name} follows it.")
             else:
@@ -340,12 +340,12 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
     if report.role is None:
         return "No status yet.", ""
     role = gateway.capabilities.role_text(report.role.value).capitalize()
-    strong = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
+    emphasis = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     if report.role.value is Role.LEADER or report.status is None:
-        return strong, ""
+        return emphasis, ""
     if leader := report.status.value.leader:
-        return strong, f"It follows {leader}."
-    return strong, "It does not know of a leader." if report.status.value.has_leader is False else ""
+        return emphasis, f"It follows {leader}."
+    return emphasis, "It does not know of a leader." if report.status.value.has_leader is False else ""
 
 
 def _total_uptime(report: MemberReport) -> str:

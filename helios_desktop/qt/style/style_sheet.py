@@ -55,8 +55,8 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
     background: ${dialog_button}; color: ${text_tertiary};
 }
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
-QPushButton[kind="quiet"] { background: transparent; color: ${text_secondary}; }
-QPushButton[kind="quiet"]:hover { background: ${dialog_button}; color: ${text}; }
+QPushButton[kind="muted"] { background: transparent; color: ${text_secondary}; }
+QPushButton[kind="muted"]:hover { background: ${dialog_button}; color: ${text}; }
 QPushButton[kind~="chip"] {
     background: transparent; border: 1px solid ${mark}; border-radius: 12px; padding: 0 7px; min-height: 22px;
 }
@@ -168,7 +168,7 @@ QFrame[kind="well"] { background: ${field}; border: 1px solid ${field_line}; bor
 QFrame[kind="scrim"] { background: ${scrim}; }
 QFrame[kind="failure"] { background: ${critical_fill}; border: none; border-radius: ${gap}px; }
 QFrame[kind="failure"] QLabel { color: ${on_critical_secondary}; }
-QFrame[kind="failure"] QLabel[kind="strong"] { color: ${on_critical}; font-weight: 600; }
+QFrame[kind="failure"] QLabel[kind="emphasis"] { color: ${on_critical}; font-weight: 600; }
 QFrame[kind="verdict"] { background: ${dialog_button}; border: none; border-radius: ${gap}px; }
 QLineEdit[kind="invalid"] { border-color: ${critical}; }
 QLineEdit[kind="invalid"]:focus { border-color: ${accent}; }

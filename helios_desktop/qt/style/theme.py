@@ -46,14 +46,14 @@ _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.t
 class Band(NamedTuple):
     """The colours of a filled area that shows a state: the header of the window, the tile of a node or of a cluster.
 
-    fill:    the area; `strong` is the headline and the symbol, `text` the sentence, `quiet` the duration and controls
+    fill:    the area; `emphasis` is the headline and the symbol, `text` the sentence, `muted` the duration and controls
     button:  a button on it
     """
 
     fill: QColor
-    strong: QColor
+    emphasis: QColor
     text: QColor
-    quiet: QColor
+    muted: QColor
     button: QColor
 
 
@@ -91,7 +91,7 @@ class Theme:
     critical: QColor
     critical_text: QColor
     critical_fill: QColor
-    critical_fill_quiet: QColor
+    critical_fill_muted: QColor
     critical_button: QColor
     on_critical: QColor
     on_critical_secondary: QColor
@@ -179,7 +179,7 @@ DARK: Final = Theme(
     critical=QColor("#e5534b"),
     critical_text=QColor("#ff8a80"),
     critical_fill=QColor("#b92f28"),
-    critical_fill_quiet=QColor("#6b211d"),
+    critical_fill_muted=QColor("#6b211d"),
     critical_button=QColor("#8e221d"),
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),
@@ -212,7 +212,7 @@ LIGHT: Final = Theme(
     critical=QColor("#c4362f"),
     critical_text=QColor("#b3261e"),
     critical_fill=QColor("#b92f28"),
-    critical_fill_quiet=QColor("#b92f28"),
+    critical_fill_muted=QColor("#b92f28"),
     critical_button=QColor("#8e221d"),
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),
@@ -338,12 +338,12 @@ def page_style(theme: Theme, px: int, gap_px: int) -> str:
     """Return the style sheet of a page of rich text whose letters have this size, with a gap above each heading."""
     px = scaled(px)
     height = px + 5
-    text, quiet, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()
+    text, muted, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()
     return f"""
-        p, td {{ color: {quiet}; line-height: {height}px; margin: 0; }}
+        p, td {{ color: {muted}; line-height: {height}px; margin: 0; }}
         td {{ padding-bottom: 6px; }}
         b, .value {{ color: {text}; font-weight: 500; }}
-        a {{ color: {quiet}; text-decoration: none; }}
+        a {{ color: {muted}; text-decoration: none; }}
         table {{ margin-top: 6px; }}
         .heading {{ color: {text}; font-weight: 600; margin-top: {gap_px - 4}px; margin-bottom: 6px; }}
         .item {{ margin-top: 8px; margin-bottom: 1px; }}

@@ -19,12 +19,16 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
-    """Copies the selected rows in their order, or calls `say` with the reason why that is impossible."""
+    """Copies the selected rows in their order, or calls `show_message` with the reason why that is impossible."""
 
     def __init__(
-        self, rows: RowList, model: TimelineModel, read: Callable[[int], Event | None], say: Callable[[str], None]
+        self,
+        rows: RowList,
+        model: TimelineModel,
+        read: Callable[[int], Event | None],
+        show_message: Callable[[str], None],
     ) -> None:
-        self._list, self._model, self._read, self._say = rows, model, read, say
+        self._list, self._model, self._read, self._show_message = rows, model, read, show_message
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the copy commands of the main menu."""
@@ -57,7 +61,7 @@ class EventCopier:
     def _rows(self) -> list[Row]:
         rows = self._list.selected_rows()
         if not rows:
-            self._say("Nothing to copy: select a row first.")
+            self._show_message("Nothing to copy: select a row first.")
         return rows
 
     def _copy(self, lines: Iterable[str]) -> None:

@@ -68,7 +68,7 @@ class ExportDialog(WritingDialog):
         self._row_size = 0.0
         timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
         self._queries = list(dict.fromkeys((query, timeless, Query(ALL_KINDS))))
-        self.scopes = [QRadioButton(_scope_text(one, view).replace("&", "&&")) for one in self._queries]
+        self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
         self.counts = [make_label(kind="faint") for _query in self._queries]
         self.formats = Segments({name: known.label for name, known in FORMATS.items()})
         self.formats.show_value(file_format)
@@ -117,7 +117,7 @@ class ExportDialog(WritingDialog):
             self.formats.show_value(named)
             self._changed()
 
-    def _remember(self, _sentence: str, path: Path) -> None:
+    def _remember(self, _message: str, path: Path) -> None:
         if self._settings is not None:
             self._settings.setValue(_FOLDER, str(path.absolute().parent))
             self._settings.setValue(_FORMAT, self.format.value)
@@ -227,8 +227,8 @@ class ExportDialog(WritingDialog):
         add_row(form, "Options", self.is_utc)
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
         if dropped := self._source.dropped:
-            sentence = f"{count_text(dropped)} older events were deleted by retention and cannot be exported."
-            parts.append(make_label(sentence, kind="dim"))
+            message = f"{count_text(dropped)} older events were deleted by retention and cannot be exported."
+            parts.append(make_label(message, kind="dim"))
         self.lay_out(
             form,
             *parts,

@@ -73,7 +73,7 @@ class TimelineHeader(QWidget):
         self.filter = EventFilter()
         self.new_incidents = 0
         self.chips = Chips()
-        self.news = FlatButton("", "warning")
+        self.unseen_button = FlatButton("", "warning")
         """Leads to the incidents that the user has not seen yet."""
         self._title, self._search_line = make_label("Timeline"), QWidget()
         self.message = ElidedLabel("faint")
@@ -113,10 +113,10 @@ class TimelineHeader(QWidget):
         self.search.setFocus(Qt.FocusReason.ShortcutFocusReason)
         self.search.selectAll()
 
-    def show_message(self, sentence: str, *, is_error: bool = False) -> None:
+    def show_message(self, message: str, *, is_error: bool = False) -> None:
         """Write a sentence beside the search field, "" for none."""
-        self._has_error, self._has_message = is_error, bool(sentence)
-        self.message.show_line(sentence)
+        self._has_error, self._has_message = is_error, bool(message)
+        self.message.show_line(message)
         show_kind(self.message, "problem" if is_error else "faint")
         self._show_filter()
 
@@ -135,10 +135,10 @@ class TimelineHeader(QWidget):
     def show_new_incidents(self, count: int) -> None:
         """Write how many incidents the user has not seen yet."""
         self.new_incidents = count
-        self.news.setText(f"{count_text(count)} new")
-        self.news.setAccessibleName(count_text(count, "new incident"))
-        show_tip(self.news, self.news.accessibleName())
-        self.news.setVisible(count > 0)
+        self.unseen_button.setText(f"{count_text(count)} new")
+        self.unseen_button.setAccessibleName(count_text(count, "new incident"))
+        show_tip(self.unseen_button, self.unseen_button.accessibleName())
+        self.unseen_button.setVisible(count > 0)
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
@@ -203,7 +203,7 @@ class TimelineHeader(QWidget):
     def _apply_theme(self) -> None:
         theme, px = self._view.theme, measures_for(self.window().width()).body
         self._title.setFont(ui_font(px, QFont.Weight.DemiBold))
-        self.news.set_colours(theme.warning, theme.text_tertiary, theme.accent)
+        self.unseen_button.set_colours(theme.warning, theme.text_tertiary, theme.accent)
         for button in (self.search_button, self.nodes, self.export, self.more_graphs, self.chips.more):
             button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
@@ -225,14 +225,14 @@ class TimelineHeader(QWidget):
         column.addLayout(first)
         column.addWidget(self._search_line)
         self._title.setContentsMargins(0, 0, 12, 0)
-        for part in (self._title, self.chips, self.news, self.search_button, self.export, self.more_graphs):
+        for part in (self._title, self.chips, self.unseen_button, self.search_button, self.export, self.more_graphs):
             first.addWidget(part, int(part is self.chips))
         second.setContentsMargins(0, 2, 0, 2)
         second.setSpacing(PADDING)
         second.addWidget(self.search, 1)
         second.addWidget(self.nodes)
         second.addWidget(self.message, 1)
-        self.news.hide()
+        self.unseen_button.hide()
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):
             named.setAccessibleName(named.text())

@@ -16,7 +16,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.timeline.folding import Folded, fold
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
-from helios_desktop.qt.event_rows import Priority, Worker
+from helios_desktop.qt.worker import Priority, Worker
 
 T = TypeVar("T")
 STEP: Final = 100

@@ -74,10 +74,10 @@ class TimelineModel(QAbstractListModel):
             if has_days and (heading := day_heading(row, above, zone)):
                 yield Line(row, heading)
             above = row
-            is_open = len(rows) > 1 and bool(self._opened) and any(one.key in self._opened for one in rows)
+            is_open = len(rows) > 1 and bool(self._opened) and any(inner.key in self._opened for inner in rows)
             yield Line(row, folded=rows if len(rows) > 1 else (), is_open=is_open)
             if is_open:
-                yield from (Line(one, is_inside=True) for one in rows)
+                yield from (Line(inner, is_inside=True) for inner in rows)
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return the number of lines."""

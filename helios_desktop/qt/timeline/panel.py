@@ -18,7 +18,6 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.event_rows import FAILURES, OpenFile
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
@@ -27,7 +26,8 @@ from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.clipboard import say_at_pointer
+from helios_desktop.qt.widgets.clipboard import show_at_pointer
+from helios_desktop.qt.worker import FAILURES, OpenFile
 
 Span = tuple[int, int]
 
@@ -52,7 +52,7 @@ class TimelinePanel(QWidget):
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
         self.page, self.is_loading = Page(), False
-        self._copier = EventCopier(self.rows, self.model, self.read, say_at_pointer)
+        self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
         self._origin: tuple[Path | None, ClusterSource | None] = None, None
         self._loader: Loader | None = None
         self._file: OpenFile | None = None
@@ -165,7 +165,9 @@ class TimelinePanel(QWidget):
         view, current = self._view, self.rows.current
         from_ns = current.at_ns if current is not None else view.now_ns if view.is_replay else None
         from_ns = from_ns if view.incident is None else view.incident.since_ns
-        found = [one for one in self.incidents() if from_ns is None or (one.since_ns - from_ns) * step > 0]
+        found = [
+            incident for incident in self.incidents() if from_ns is None or (incident.since_ns - from_ns) * step > 0
+        ]
         if found:
             view.navigator.open_incident(found[0 if step > 0 and from_ns is not None else -1])
 
@@ -191,7 +193,7 @@ class TimelinePanel(QWidget):
     def _wanted_origin(self) -> tuple[Path | None, ClusterSource | None]:
         live = self._view.live
         source = live or self._view.source
-        return None if source is None else source.history, live
+        return None if source is None else source.recording_path, live
 
     def _open(self, path: Path | None) -> None:
         self.close_files()
@@ -370,7 +372,7 @@ class TimelinePanel(QWidget):
         header, rows, view = self.header, self.rows, self._view
         header.changed.connect(self._show_query)
         header.export.clicked.connect(self.open_export)
-        header.news.clicked.connect(self._show_new_incidents)
+        header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
         rows.newer.clicked.connect(self._show_newest)
         rows.older.clicked.connect(lambda: self._load(Pager.older))

@@ -70,9 +70,9 @@ class RowDelegate(QStyledItemDelegate):
         plain, bold = _fonts(px)
         metrics = QFontMetricsF(plain)
         is_later = view.has_position and row.at_ns > view.now_ns
-        quiet = theme.text_tertiary if is_later else theme.text_secondary
+        muted = theme.text_tertiary if is_later else theme.text_secondary
         time = self._time(row)
-        _write(painter, OUTDENT, area, time, plain, quiet)
+        _write(painter, OUTDENT, area, time, plain, muted)
         # In the repeated hour of autumn, a time has its UTC offset.
         widest = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
         left = OUTDENT + metrics.horizontalAdvance(widest) + scaled(ICON_PX + 12)
@@ -86,17 +86,17 @@ class RowDelegate(QStyledItemDelegate):
             draw_symbol(painter, symbol, centre, colour, scaled(_SYMBOL_PX))
         if line.folded:
             arrow = "chevron_down" if line.is_open else "chevron_right"
-            draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), quiet)
+            draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), muted)
             right -= 2 * ICON_PX
         elif row.duration:
             right -= metrics.horizontalAdvance(row.duration)
-            _write(painter, right, area, row.duration, plain, quiet)
+            _write(painter, right, area, row.duration, plain, muted)
             right -= ICON_PX
         is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS}
         font = plain if is_routine else bold
         subject, rest = fitted(view.names.shorten(row.subject), view.names.shorten(row.rest), font, plain, right - left)
-        _write(painter, left, area, subject, font, quiet if is_later else theme.text)
-        _write(painter, left + QFontMetricsF(font).horizontalAdvance(f"{subject} "), area, rest, plain, quiet)
+        _write(painter, left, area, subject, font, muted if is_later else theme.text)
+        _write(painter, left + QFontMetricsF(font).horizontalAdvance(f"{subject} "), area, rest, plain, muted)
 
     def _time(self, row: Row) -> str:
         view = self._view

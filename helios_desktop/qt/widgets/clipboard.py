@@ -10,9 +10,9 @@ def copy_to_clipboard(content: str | QImage) -> None:
         QGuiApplication.clipboard().setText(content)
     else:
         QGuiApplication.clipboard().setImage(content)
-    say_at_pointer("Copied")
+    show_at_pointer("Copied")
 
 
-def say_at_pointer(sentence: str) -> None:
+def show_at_pointer(message: str) -> None:
     """Show the result of copying for some seconds."""
-    QToolTip.showText(QCursor.pos(), sentence)
+    QToolTip.showText(QCursor.pos(), message)

@@ -24,13 +24,13 @@ class FlatButton(QAbstractButton):
     """A button in the colours of the theme, or in those given to `set_colours`.
 
     symbol: drawn before the text, "" for none
-    quiet:  a second text in a weaker colour
+    muted:  a second text in a weaker colour
     opens:  the button has a menu, and shows an arrow
     """
 
-    def __init__(self, text: str = "", symbol: str = "", quiet: str = "", *, opens: bool = False) -> None:
+    def __init__(self, text: str = "", symbol: str = "", muted: str = "", *, opens: bool = False) -> None:
         super().__init__()
-        self._symbol, self._quiet, self._end_symbol = symbol, quiet, "chevron_down" if opens else ""
+        self._symbol, self._muted, self._end_symbol = symbol, muted, "chevron_down" if opens else ""
         self._px = BODY
         self._colours: tuple[QColor, QColor, QColor] | None = None
         self._fill: QColor | None = None
@@ -54,10 +54,10 @@ class FlatButton(QAbstractButton):
         self._px, self._labels[1].weight = px, weight
         self._display()
 
-    def set_colours(self, colour: QColor, quiet: QColor, focus: QColor, fill: QColor | None = None) -> None:
+    def set_colours(self, colour: QColor, muted: QColor, focus: QColor, fill: QColor | None = None) -> None:
         """Set the colours of both texts, the focus ring and the background. Without `fill`, it is transparent."""
-        if ((colour, quiet, focus), fill) != (self._colours, self._fill):
-            self._colours, self._fill = (colour, quiet, focus), fill
+        if ((colour, muted, focus), fill) != (self._colours, self._fill):
+            self._colours, self._fill = (colour, muted, focus), fill
             self._display()
             self.update()
 
@@ -67,10 +67,10 @@ class FlatButton(QAbstractButton):
             self._end_symbol = name
             self._display()
 
-    def show_parts(self, text: str, symbol: str, quiet: str = "") -> None:
+    def show_parts(self, text: str, symbol: str, muted: str = "") -> None:
         """Set the text, the symbol and the second text."""
-        if (text, symbol, quiet) != (self.text(), self._symbol, self._quiet):
-            self._symbol, self._quiet = symbol, quiet
+        if (text, symbol, muted) != (self.text(), self._symbol, self._muted):
+            self._symbol, self._muted = symbol, muted
             self.setText(text)
 
     def setText(self, text: str) -> None:
@@ -83,11 +83,11 @@ class FlatButton(QAbstractButton):
         return self._colours or (theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def _display(self) -> None:
-        (colour, quiet, _focus), (symbol, first, second, end) = self._inks(), self._labels
-        colour = colour if self.isEnabled() else quiet
+        (colour, muted, _focus), (symbol, first, second, end) = self._inks(), self._labels
+        colour = colour if self.isEnabled() else muted
         symbol.display(self._symbol, colour)
         end.display(self._end_symbol, colour)
-        for label, line, ink in ((first, self.text(), colour), (second, self._quiet, quiet)):
+        for label, line, ink in ((first, self.text(), colour), (second, self._muted, muted)):
             label.setVisible(bool(line))
             if line:
                 label.display(line, ink, self._px)
@@ -106,7 +106,7 @@ class FlatButton(QAbstractButton):
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the background and the focus ring."""
-        painter, (colour, _quiet, focus) = QPainter(self), self._inks()
+        painter, (colour, _muted, focus) = QPainter(self), self._inks()
         if self._fill is not None:
             draw_background(painter, QRectF(self.rect()), self._fill)
         draw_focus(painter, self, theme_of(self), colour=focus)

@@ -47,9 +47,9 @@ class Heading(QWidget):
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
         if duration and measure_text(text + duration, px, MEDIUM) > room:
             duration, sentence = "", f"{duration[0].upper()}{duration[1:]}. {sentence}"
-        self._symbol.display(symbol, symbol_colour or band.strong, symbol_px)
-        self.title.display(text, band.strong, px)
-        self.duration.display(duration, band.quiet, px)
+        self._symbol.display(symbol, symbol_colour or band.emphasis, symbol_px)
+        self.title.display(text, band.emphasis, px)
+        self.duration.display(duration, band.muted, px)
         self.sentence.display(sentence, band.text, measures.title)
 
     def resizeEvent(self, _event: QResizeEvent) -> None:

@@ -42,8 +42,8 @@ Raises `WritingError` with a sentence.
 class WritingError(Exception):
     """Nothing was written. The message is a sentence. `is_cancelled` if the user cancelled."""
 
-    def __init__(self, sentence: str, *, is_cancelled: bool = False) -> None:
-        super().__init__(sentence)
+    def __init__(self, message: str, *, is_cancelled: bool = False) -> None:
+        super().__init__(message)
         self.is_cancelled = is_cancelled
 
 
@@ -144,19 +144,19 @@ class WritingDialog(ModalDialog):
         self._path_changed()
 
     async def _write(self, path: Path, write: Write) -> None:
-        sentence, kind = "No file was written.", "problem"
+        message, kind = "No file was written.", "problem"
         try:
-            sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
+            message, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
         except WritingError as error:
-            sentence, kind = str(error), "dim" if error.is_cancelled else "problem"
+            message, kind = str(error), "dim" if error.is_cancelled else "problem"
             if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
-                sentence, kind = "Cancelled; no file was written.", "dim"
+                message, kind = "Cancelled; no file was written.", "dim"
         else:
-            self.written.emit(sentence, path)
+            self.written.emit(message, path)
             self.accept()
         finally:
             self._set_writing(is_writing=False)
-            self._show_message(sentence, kind=kind)
+            self._show_message(message, kind=kind)
             if self._is_abandoned:
                 self.deleteLater()
 
@@ -174,9 +174,9 @@ class WritingDialog(ModalDialog):
             self._show_message("")
             self.cancel.setFocus()
 
-    def _show_message(self, sentence: str, *, kind: str = "dim") -> None:
-        self.message.setText(sentence)
-        self.message.setVisible(bool(sentence))
+    def _show_message(self, message: str, *, kind: str = "dim") -> None:
+        self.message.setText(message)
+        self.message.setVisible(bool(message))
         show_kind(self.message, kind)
         self.fit()
 

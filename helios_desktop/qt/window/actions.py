@@ -40,7 +40,7 @@ def action_context(view: ViewContext) -> ActionContext:
     return ActionContext(
         is_watching=source is not None,
         is_connected=monitor is not None,
-        has_history=source is not None and source.history is not None,
+        has_history=source is not None and source.recording_path is not None,
         is_replay=view.is_replay,
         has_live=live_of(shown) is not None,
         in_front="" if shown == StartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],

@@ -238,23 +238,23 @@ class ClusterCard(RowButton):
         self._name.display(summary.name, ink, measures.body)
         fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
         self.badge.show_text(summary.environment, fill, ink)
-        self._domain.display(self._opened.names.label, band.quiet, measures.body)
+        self._domain.display(self._opened.names.label, band.muted, measures.body)
         px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
-        self._title.display(headline.text, band.strong, px)
-        self._duration.display(headline.duration, band.quiet, px)
+        self._title.display(headline.text, band.emphasis, px)
+        self._duration.display(headline.duration, band.muted, px)
         show_font(self._sentence, measures.title)
         show_text(self._sentence, headline.sentence)
         tint(self._sentence, band.text)
-        self._commits.display("Commits", band.quiet, measures.body)
+        self._commits.display("Commits", band.muted, measures.body)
         self._rate.display(rate_text(summary.commits), ink, measures.title)
         self._keep_rows(len(summary.nodes))
         for tile, (symbol, name, state, brief) in zip(summary.nodes, self._nodes, strict=True):
             symbol.display(
-                tile.symbol, band.strong if summary.level is Health.CRITICAL else theme.role_colour(tile.role)
+                tile.symbol, band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(tile.role)
             )
             name.display(fit_name(self._opened.names, tile.node, measures.body, room / 2), ink, measures.body)
-            state.display(tile.state, band.quiet, measures.body)
-            brief.display(tile.brief, band.quiet, measures.body)
+            state.display(tile.state, band.muted, measures.body)
+            brief.display(tile.brief, band.muted, measures.body)
         self.update()
 
     def _keep_rows(self, count: int) -> None:

@@ -88,15 +88,15 @@ class Banner(QFrame):
         """The cause and the next step; "" if it is hidden."""
         return "" if self.isHidden() else " ".join(filter(None, self._shown))
 
-    def say(self, sentence: str) -> None:
+    def show_error(self, message: str) -> None:
         """Show a failure of the program until it is dismissed."""
-        self._notice, self._confirmation = sentence, None
+        self._notice, self._confirmation = message, None
         self.refresh()
 
-    def withdraw(self, sentence: str) -> None:
-        """Hide a sentence of `say` that is no longer true, unless another has replaced it."""
-        if self._notice == sentence:
-            self.say("")
+    def withdraw(self, message: str) -> None:
+        """Hide a message of `show_error` that is no longer true, unless another has replaced it."""
+        if self._notice == message:
+            self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
         """Name the open clusters that are not shown, and are not monitored until the user signs in."""
@@ -111,9 +111,9 @@ class Banner(QFrame):
         """Forget earlier connection problems, for example after a jump in a replay."""
         self._problems = ProblemTracker()
 
-    def confirm(self, sentence: str, path: Path | None = None) -> None:
+    def confirm(self, message: str, path: Path | None = None) -> None:
         """Show for a while what the user has done. `path` is a file that was saved."""
-        self._confirmation = sentence, path
+        self._confirmation = message, path
         self._confirmation_timer.start()
         self.refresh()
 
@@ -142,12 +142,12 @@ class Banner(QFrame):
             self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
         problem = self._find_problem()
         if self._confirmation is not None:
-            sentence, path = self._confirmation
+            message, path = self._confirmation
             # Not every system has a program for recordings. They are in the list of recent ones instead.
             offered = (
                 (self.dismiss,) if path is None or path.suffix == RECORDING_SUFFIX else (self.open_file, self.dismiss)
             )
-            self._show(Health.HEALTHY, "", sentence, *offered)
+            self._show(Health.HEALTHY, "", message, *offered)
         elif self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
         elif self._view.is_covered:  # a problem of the cluster would mislead on another page
@@ -157,7 +157,7 @@ class Banner(QFrame):
         elif problem is not None and needs_sign_in(problem.observer):
             self._show_problem(problem)
         elif source is not None and recording is not None and recording.problem:
-            folder = "" if source.history is None else source.history.parent
+            folder = "" if source.recording_path is None else source.recording_path.parent
             what = f"Nothing is being recorded: {recording.problem.rstrip('.')}."
             step = f"Make sure that {folder} is writable and has free space."
             if not is_supported():
@@ -203,7 +203,7 @@ class Banner(QFrame):
             offered.append(self.reconnect)
         if can_act and (needs_login or observer.connection.phase is Phase.REJECTED):
             offered.append(self.sign_in)
-        self._show(problem.level, problem.sentence, problem.next_step, *offered)
+        self._show(problem.level, problem.summary, problem.next_step, *offered)
         self._details = _details(problem, self._view.now_ns)
 
     def _ask_for_gateways(self) -> bool:
@@ -232,8 +232,8 @@ class Banner(QFrame):
         theme = self._view.theme
         self._shown, self._details = (cause, step), f"{cause}\n{step}".strip()
         cause = self._view.names.shorten(cause)
-        strong = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
-        text = f'{strong} <span style="color:{theme.text_secondary.name()}">{html.escape(step)}</span>'
+        emphasis = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
+        text = f'{emphasis} <span style="color:{theme.text_secondary.name()}">{html.escape(step)}</span>'
         if text != self.label.text():
             self.label.setText(text)
             self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
@@ -304,5 +304,5 @@ def _details(problem: ConnectionProblem, now_ns: int) -> str:
     response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
     detail = response or (observer.connection.detail if observer.connection.phase is Phase.POLLING else "")
     state = phase_text(observer, now_ns)[1]
-    lines = (since, observer_title(observer), state, problem.sentence, problem.next_step, detail)
+    lines = (since, observer_title(observer), state, problem.summary, problem.next_step, detail)
     return "\n".join(line for line in lines if line)

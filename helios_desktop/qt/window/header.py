@@ -8,7 +8,7 @@ from PySide6.QtGui import QFont, QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.headline import NO_FAULT_LOGGED, headline_since_ns
-from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
@@ -200,10 +200,10 @@ class Header(QFrame):
         )
         self.time.setVisible(self._is_past or view.is_paused)
         # With an incident, it is above the lanes.
-        self.domain.show_line(view.names.label if is_wide and view.story is None else "")
+        self.domain.show_line(view.names.label if is_wide and view.description is None else "")
         self.pause.setAccessibleName("Pause the view" if self._follows_present else "")
-        if view.story is not None and view.is_past_incident:
-            self._show_past_incident(view.story, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
+        if view.description is not None and view.is_past_incident:
+            self._show_past_incident(view.description, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
         elif view.is_replay:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             # In a small window, the health of the live cluster needs the room of the date.
@@ -234,19 +234,19 @@ class Header(QFrame):
             elif is_production(environment):
                 fill = view.theme.mark if band.button == view.theme.surface else band.button
                 self.badge.show_text(
-                    environment, fill, band.text if band.fill != view.theme.background else band.strong
+                    environment, fill, band.text if band.fill != view.theme.background else band.emphasis
                 )
             else:
-                self.badge.show_text(environment, None, band.quiet)
+                self.badge.show_text(environment, None, band.muted)
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
         self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
         self.search.show_parts("Search" if is_wide else "", "search", shown_keys(SEARCH_KEYS) if is_wide else "")
 
-    def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
+    def _show_past_incident(self, description: IncidentDescription, environment: str, *, is_wide: bool) -> None:
         view = self._view
         live = view.live
-        when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - story.span_ns[1])
+        when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - description.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
         self.pause.show_parts(
             self._view.wording.close if live is None else "Go live", "", "" if live is None else "Esc"
@@ -280,16 +280,16 @@ class Header(QFrame):
         if sheet != self.styleSheet():
             self.setStyleSheet(sheet)
         is_plain = band.fill == theme.background
-        ink = theme.text_secondary if is_plain else band.quiet
+        ink = theme.text_secondary if is_plain else band.muted
         on_button = ink if is_plain else band.text
-        self.wait.set_colours(ink, band.quiet, band.strong)
-        bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.quiet, band.strong)
+        self.wait.set_colours(ink, band.muted, band.emphasis)
+        bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.muted, band.emphasis)
         tint(self.domain, bar[1])
         present = self._present
         for button in self._bar.findChildren(FlatButton):
             if button is self.live and present is not None and present.level in _WRONG:
                 now = theme.band(present.level)
-                button.set_colours(now.strong, now.quiet, theme.accent, now.fill)
+                button.set_colours(now.emphasis, now.muted, theme.accent, now.fill)
             elif button is self.pause and self._is_past:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
             elif button is self.subscriptions and button.text():
@@ -297,12 +297,12 @@ class Header(QFrame):
             elif button is not self.cluster:
                 button.set_colours(*bar)
         name = theme.on_accent if self._is_past else theme.text if is_plain else band.text
-        self.cluster.set_colours(name, band.quiet, theme.accent)
+        self.cluster.set_colours(name, band.muted, theme.accent)
         for button in (self.turn_on, self.why, self.reconnect, self.sign_in):
-            button.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
+            button.set_colours(theme.text if is_plain else band.text, band.muted, theme.accent, band.button)
         if self._demo_buttons:
             other, main = self._demo_buttons
-            other.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
+            other.set_colours(theme.text if is_plain else band.text, band.muted, theme.accent, band.button)
             main.set_colours(theme.background, theme.text_tertiary, theme.accent, theme.text)
 
     @property
@@ -356,9 +356,9 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
     """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
     text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:
-        sentence = f"{problem.sentence} {health.writes_text}"
+        sentence = f"{problem.summary} {health.writes_text}"
         if not any(observer.connection.phase in RECEIVING for observer in state.observers.values()):
-            text, sentence = "Not connected", f"{problem.sentence} {ClusterHealth().writes_text}"
+            text, sentence = "Not connected", f"{problem.summary} {ClusterHealth().writes_text}"
             since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
     lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
     if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:

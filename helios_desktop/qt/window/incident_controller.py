@@ -1,9 +1,9 @@
-"""Shows the story of the navigator's incident, or of the headline's, in the side panel and on the graphs."""
+"""Shows the description of the navigator's incident, or of the headline's, in the side panel and on the graphs."""
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
-from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.graphs.graph import IncidentFocus
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.timestamps import NS
@@ -54,23 +54,23 @@ class IncidentController:
             self._panels.side.close_page()
         self._update()
 
-    def _story(self) -> IncidentStory | None:
+    def _description(self) -> IncidentDescription | None:
         view, shown, source = self._view, self._view.navigator.incident, self._view.source
         zone = clock_style(view.times)
         if shown is None or source is None:
             incident = headline_incident(view.state, view.health) if self._panels.side.is_open("why") else None
-            return None if incident is None else incident_story(incident, view.state, zone)
+            return None if incident is None else describe_incident(incident, view.state, zone)
         if shown.is_past:
             # A recording can stop while an incident is open, which says nothing about the present.
-            return incident_story(shown.incident, replace(view.state, open_incidents=()), zone, shown.last_ns)
-        return incident_story(
+            return describe_incident(shown.incident, replace(view.state, open_incidents=()), zone, shown.last_ns)
+        return describe_incident(
             shown.incident if view.is_paused else latest_version(shown.incident, source), view.state, zone
         )
 
     def _update(self) -> None:
-        story = self._story()
-        self._view.show_story(story)
-        focus = None if story is None else self._focus_of(story)
+        description = self._description()
+        self._view.show_description(description)
+        focus = None if description is None else self._focus_of(description)
         if focus != self._focus:
             before, self._focus, charts = self._focus, focus, self._panels.charts
             if focus and before and charts.focus and focus.keys == before.keys and focus.range_ns is None:
@@ -78,17 +78,17 @@ class IncidentController:
             charts.show_incident(focus)
         self._panels.side.refresh()
 
-    def _focus_of(self, story: IncidentStory) -> IncidentFocus:
-        shown, replay, incident = self._view.navigator.incident, self._view.replay, story.incident
-        marks_ns = tuple(mark.at_ns for mark in story.marks)
-        keys = self._panels.charts.selection.with_latency(story.graphs)
+    def _focus_of(self, description: IncidentDescription) -> IncidentFocus:
+        shown, replay, incident = self._view.navigator.incident, self._view.replay, description.incident
+        marks_ns = tuple(mark.at_ns for mark in description.marks)
+        keys = self._panels.charts.selection.with_latency(description.graphs)
         if shown is None or not shown.is_past:
             return IncidentFocus(incident, None, keys, marks_ns)
-        since_ns, until_ns = story.range_ns
+        since_ns, until_ns = description.range_ns
         excess_ns = 0
         if replay is not None and not self._view.has_graphs:
             # Nothing can follow the end of the logs, so the room is used for the time before.
-            excess_ns = max(0, until_ns - max(replay.last_ns, story.span_ns[1]) - NS)
+            excess_ns = max(0, until_ns - max(replay.last_ns, description.span_ns[1]) - NS)
         if shown.last_ns and incident.over_ns is None:
             incident = incident.cut_off(shown.last_ns)  # so that its lane is as long as its title says
         return IncidentFocus(incident, (since_ns - excess_ns, until_ns - excess_ns), keys, marks_ns)

@@ -15,18 +15,18 @@ class IncidentTitle(Heading):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        view.story_changed.connect(self._show_story)
-        view.appearance_changed.connect(self._show_story)
+        view.description_changed.connect(self._show_description)
+        view.appearance_changed.connect(self._show_description)
         self.setContentsMargins(MARGIN, 5, MARGIN, 2)
         self.hide()
 
-    def _show_story(self) -> None:
-        view, story, theme = self._view, self._view.story, self._view.theme
-        if story is not None and view.is_past_incident:
-            headline = Headline(view.names.shorten(story.title), story.duration, story.period)
-            symbol, is_minor = incident_symbol(story.incident), story.incident.severity < Severity.WARNING
+    def _show_description(self) -> None:
+        view, description, theme = self._view, self._view.description, self._view.theme
+        if description is not None and view.is_past_incident:
+            headline = Headline(view.names.shorten(description.title), description.duration, description.period)
+            symbol, is_minor = incident_symbol(description.incident), description.incident.severity < Severity.WARNING
             colour = theme.text_secondary if is_minor else lasting_colour(symbol, theme)
             self.display(headline, theme.band(Health.HEALTHY), symbol, colour)
             self.setAccessibleName(f"{headline.text} {headline.duration}".strip())
-            show_tip(self, story.title)
+            show_tip(self, description.title)
         self.setVisible(view.is_past_incident)

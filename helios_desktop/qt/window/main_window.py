@@ -39,10 +39,10 @@ from helios_desktop.qt.commands.palette_entries import (
     note_entries,
 )
 from helios_desktop.qt.connect.connect_controller import ConnectController, ConnectionActions
-from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.pacer import Pacer
+from helios_desktop.qt.playback.playback_controller import PlaybackController
+from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import dropped_files
@@ -92,7 +92,12 @@ class MainWindow(QMainWindow):
         self.view = ViewContext(theme, self.appearance.times, settings)
         self.view.setParent(self)  # so that its connections to functions end with the window
         self._start_controller = StartController(
-            host, self.view, settings, self._tasks, say=self.say, list_saved_clusters=self._list_saved_clusters
+            host,
+            self.view,
+            settings,
+            self._tasks,
+            show_error=self.show_error,
+            list_saved_clusters=self._list_saved_clusters,
         )
         self.start_page = self._start_controller.page
         self.all_clusters = AllClusters(self.view, host)
@@ -103,22 +108,24 @@ class MainWindow(QMainWindow):
             host,
             self,
             self._tasks,
-            say=self.say,
+            show_error=self.show_error,
             show_busy=self.start_page.set_busy,
             list_saved_clusters=self._list_saved_clusters,
         )
         self.clusters = ClusterMenu(host, self.view.navigator, self._connect_controller)
-        self.settings_controller = SettingsController(host.settings, self, self._tasks, self._names_for, self.say)
+        self.settings_controller = SettingsController(
+            host.settings, self, self._tasks, self._names_for, self.show_error
+        )
         self.questions = self._connect_controller.questions
         self._connection_actions = ConnectionActions(self.view, self._connect_controller, self.pacer.refresh)
-        self.history_controller = HistoryController(
+        self.playback_controller = PlaybackController(
             host,
             self,
             self._tasks,
             self.view,
-            self.panels.history,
+            self.panels.history_bar,
             selected=lambda: None if self.panels.side.is_open("why") else self.panels.inspector.row,
-            say=self.say,
+            show_error=self.show_error,
             saved=self._start_controller.add_recording,
         )
         self.incidents = IncidentController(self.view, self.panels)
@@ -142,9 +149,9 @@ class MainWindow(QMainWindow):
 
     # Called by the application
 
-    def say(self, sentence: str) -> None:
+    def show_error(self, message: str) -> None:
         """Show an error in the banner."""
-        self.panels.banner.say(sentence)
+        self.panels.banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
         """Show the number of open alerts in the title, and that of new incidents above the timeline and in the menu."""
@@ -195,7 +202,7 @@ class MainWindow(QMainWindow):
         try:
             self._connect_controller.ask_about(address_in(link))
         except LinkError as error:
-            self.say(str(error))
+            self.show_error(str(error))
 
     @property
     def is_closed(self) -> bool:
@@ -221,7 +228,7 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
-        if not (self.panels.history.hasFocus() or self.panels.timeline.rows.hasFocus()):
+        if not (self.panels.history_bar.hasFocus() or self.panels.timeline.rows.hasFocus()):
             self._central.setFocus()
         self.settings_controller.show_mistakes()
 
@@ -251,7 +258,7 @@ class MainWindow(QMainWindow):
     def _history_changed(self) -> None:
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
-        self.panels.history.reload()
+        self.panels.history_bar.reload()
         self._show_title()
         self._moved(has_jumped=True)
 
@@ -308,7 +315,7 @@ class MainWindow(QMainWindow):
         """Open the dropped files."""
         if paths := dropped_files(event.mimeData()):
             event.acceptProposedAction()
-            self.history_controller.open(*paths)
+            self.playback_controller.open(*paths)
 
     def _list_saved_clusters(self) -> None:
         try:
@@ -356,7 +363,7 @@ class MainWindow(QMainWindow):
     def _connect_signals(self) -> None:
         self.appearance.theme_changed.connect(self._apply_theme)
         self.appearance.times_changed.connect(self._apply_time_style)
-        self.appearance.failed.connect(self.say)
+        self.appearance.failed.connect(self.show_error)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
         navigator, header = self.view.navigator, self.panels.header
@@ -364,7 +371,7 @@ class MainWindow(QMainWindow):
         navigator.changed.connect(self._follow_navigator)
         navigator.moved.connect(self._moved)
         navigator.incident_opened.connect(self._mark_incidents_seen)
-        navigator.failed.connect(self.say)
+        navigator.failed.connect(self.show_error)
         self.commands.explain(header.pause, "view.hold")
         self.commands.explain(header.search, "palette.open")
         header.search.clicked.connect(self.command_controller.palette.open)
@@ -382,10 +389,10 @@ class MainWindow(QMainWindow):
         self.all_clusters.event_chosen.connect(self._go_to_event)
         self.all_clusters.chosen.connect(navigator.show)
         self.start_page.back.clicked.connect(navigator.go_back)
-        self.panels.timeline.header.news.clicked.connect(self._mark_incidents_seen)
+        self.panels.timeline.header.unseen_button.clicked.connect(self._mark_incidents_seen)
         self.panels.timeline.header.chips.changed.connect(self._chips_changed)
         self._start_controller.connect_signals(
-            self._connect_controller, self.history_controller, self.settings_controller
+            self._connect_controller, self.playback_controller, self.settings_controller
         )
         self.panels.add_actions(self.commands)
         self.pacer.add(self.panels, self.incidents.refresh)
@@ -401,7 +408,7 @@ class MainWindow(QMainWindow):
             *self._connect_controller.create_actions(),
             *self._start_controller.create_actions(),
             *self._connection_actions.create_actions(),
-            *self.history_controller.create_actions(),
+            *self.playback_controller.create_actions(),
             *self.panels.timeline.create_actions(),
             *self.panels.graph_actions.create_actions(),
             *self.appearance.create_actions(),
@@ -429,7 +436,9 @@ class MainWindow(QMainWindow):
                 self.view.names.shorten,
                 self.view.times,
             ),
-            lambda: note_entries(self.panels.history.notes, self.history_controller.go_to_note, self.appearance.times),
+            lambda: note_entries(
+                self.panels.history_bar.notes, self.playback_controller.go_to_note, self.appearance.times
+            ),
             self.panels.graph_actions.palette_entries,
             self.panels.demo.palette_entries,
         )

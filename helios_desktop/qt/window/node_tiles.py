@@ -131,25 +131,25 @@ class NodeTile(RowButton):
         self.tile, self._drawn = tile, drawn
         self.setAccessibleName(tile.text)
         self.setToolTip(plain_tip(tile.text))
-        ink, quiet, faint = theme.text, theme.text_secondary, theme.text_tertiary
+        ink, muted, faint = theme.text, theme.text_secondary, theme.text_tertiary
         symbol, fill = theme.role_colour(tile.role), None
         if tile.is_lost:
-            fill = theme.critical_fill_quiet if view.health.level is Health.CRITICAL else theme.critical_fill
+            fill = theme.critical_fill_muted if view.health.level is Health.CRITICAL else theme.critical_fill
             ink = symbol = theme.on_critical
-            quiet = faint = theme.on_critical_secondary
+            muted = faint = theme.on_critical_secondary
         elif tile.has_problem:
-            fill, quiet = theme.warning_band, theme.warning_band_secondary
+            fill, muted = theme.warning_band, theme.warning_band_secondary
         elif tile.is_past:
-            ink = quiet = symbol = faint
+            ink = muted = symbol = faint
         self.set_fill(fill)
         self._symbol.display(tile.symbol, symbol)
         measures = measures_for(self.window().width())
         is_tall = self.height() > measures.button
-        self._show_title(measures, measures.title if is_tall else measures.body, ink, quiet, faint)
+        self._show_title(measures, measures.title if is_tall else measures.body, ink, muted, faint)
         parts = () if self._note.text() else tile.cause_parts
         first, *rest = parts if parts and not tile.values else (SEPARATOR.join(parts),)
         for label, line in zip(self._causes, (first, SEPARATOR.join(rest)), strict=True):
-            label.display(line, ink if fill else quiet, measures.body)
+            label.display(line, ink if fill else muted, measures.body)
             label.setVisible(is_tall and bool(line or not tile.values))  # two rows keep the titles in one line
         top = 6 if is_tall and not (parts and tile.values) else 0
         self._below.setContentsMargins(self._symbol.width() + _GAP, top, 0, 0)
@@ -159,13 +159,13 @@ class NodeTile(RowButton):
         """Show as much as there is room for."""
         self.show_tile(self.tile)
 
-    def _show_title(self, measures: Measures, px: int, ink: QColor, quiet: QColor, faint: QColor) -> None:
+    def _show_title(self, measures: Measures, px: int, ink: QColor, muted: QColor, faint: QColor) -> None:
         tile, room = self.tile, float(self.width() - scaled(_LEFT) - 3 * _GAP)
         name = fit_name(self._view.names, tile.node, px, room - measure_text(tile.state, measures.body))
         self._name.display(name, ink, px)
         room -= measure_text(name, px, SEMIBOLD)
         px = fitting_size(tile.state, room - tile.is_lost * measure_text(tile.cause, measures.axis), px, measures.body)
-        self._state.display(tile.state, quiet, px)
+        self._state.display(tile.state, muted, px)
         room -= measure_text(tile.state, px)
         note = tile.cause if tile.is_lost else "" if tile.cause else tile.note or self._values_in_title(measures)
         px = fitting_size(note, room, measures.body, measures.axis)

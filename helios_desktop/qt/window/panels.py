@@ -17,11 +17,11 @@ from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeMenu
-from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
+from helios_desktop.qt.playback.history_bar import HistoryBar
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
@@ -71,7 +71,7 @@ class Panels(QWidget):
         self.timeline = TimelinePanel(
             view, tasks, lambda: self.charts.visible_ns() if self.charts.range.has_chosen_length else None
         )
-        self.history = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents)
+        self.history_bar = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents)
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
@@ -90,7 +90,7 @@ class Panels(QWidget):
     def _show_source(self) -> None:
         """Keep the selection between a cluster and its past, whose events have the numbers of the journal."""
         source = self._view.source
-        if source is None or source.history is None:
+        if source is None or source.recording_path is None:
             self._deselect()
         if self._view.demo is None and self.side.is_open("demo"):
             self.side.hide()
@@ -106,7 +106,7 @@ class Panels(QWidget):
         for panel in (self.nodes, self.charts, self.timeline, self.side):
             pacer.add(panel, panel.refresh)
         # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
-        pacer.add(self, self.history.refresh)
+        pacer.add(self, self.history_bar.refresh)
 
     def choose(self, number: int) -> None:
         """Select this event everywhere."""
@@ -122,7 +122,7 @@ class Panels(QWidget):
             self._view.navigator.seek_event(number)
 
     def _open_row(self, row: Row) -> None:
-        view, story = self._view, self._view.story
+        view, description = self._view, self._view.description
         if row.incident is not None:
             view.navigator.open_incident(row.incident)
             return
@@ -130,7 +130,11 @@ class Panels(QWidget):
         self.charts.pin(row.at_ns)
         self.inspector.show_event(row.event, row)
         self.side.open("inspector")
-        if view.is_past_incident and story is not None and story.range_ns[0] <= row.at_ns <= story.range_ns[1]:
+        if (
+            view.is_past_incident
+            and description is not None
+            and description.range_ns[0] <= row.at_ns <= description.range_ns[1]
+        ):
             return
         if row.event is not None:
             view.navigator.seek_event(row.event)
@@ -187,7 +191,7 @@ class Panels(QWidget):
         """Close the files from which events are read."""
         self.timeline.close_files()
         self.charts.close_files()
-        self.history.close_files()
+        self.history_bar.close_files()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
@@ -200,7 +204,7 @@ class Panels(QWidget):
         """The parts of the page in reading order."""
         lists = (self.timeline, self.warnings, self.graph_list)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
-        return (self.nodes, *middle, self.history, self.side)
+        return (self.nodes, *middle, self.history_bar, self.side)
 
     def _arrange(self, *, is_wide: bool) -> None:
         """Put the timeline beside the graphs, or below them."""
@@ -319,7 +323,7 @@ class Panels(QWidget):
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
         column.addWidget(self.splitter, 1)
-        column.addWidget(self.history)
+        column.addWidget(self.history_bar)
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
         row.addWidget(self.side.splitter)
@@ -352,7 +356,7 @@ class Panels(QWidget):
         self.charts.sample_opened.connect(self._open_sample)
         self.timeline.pinned_ns = lambda: self.charts.visible_time(self.charts.pinned_ns)
         self.charts.reset.connect(self.timeline.follow_present)
-        self.history.notes_read.connect(lambda: self.charts.show_notes(self.history.notes))
+        self.history_bar.notes_read.connect(lambda: self.charts.show_notes(self.history_bar.notes))
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)
         self.timeline.row_opened.connect(self._open_row)

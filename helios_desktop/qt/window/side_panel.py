@@ -105,7 +105,7 @@ class SidePanel(QFrame):
         self.fit_to_window(self.window().width())
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Escape closes the panel. On the story of a past incident, the window takes it, to leave that."""
+        """Escape closes the panel. On the description of a past incident, the window takes it, to leave that."""
         if event.key() == Qt.Key.Key_Escape and not (self._view.is_past_incident and self.is_open("why")):
             self.close_page()
         else:

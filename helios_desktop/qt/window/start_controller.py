@@ -19,9 +19,9 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.manage.settings_controller import SettingsController
+from helios_desktop.qt.playback.playback_controller import PlaybackController
+from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.shown import File
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.start_page import StartPage
@@ -30,7 +30,7 @@ from helios_desktop.qt.window.start_page import StartPage
 class StartController:
     """Owns `page`. Call `close` when the window is closed.
 
-    say:           shows an error
+    show_error:    shows an error
     list_saved_clusters: called after the saved clusters have changed
     """
 
@@ -41,13 +41,13 @@ class StartController:
         settings: QSettings,
         tasks: Tasks,
         *,
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
         list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
         self._settings = settings
         self._tasks = tasks
-        self._say = say
+        self._show_error = show_error
         self._list_saved_clusters = list_saved_clusters
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._example: tempfile.TemporaryDirectory[str] | None = None
@@ -58,7 +58,7 @@ class StartController:
     def connect_signals(
         self,
         connect_controller: ConnectController,
-        history_controller: HistoryController,
+        playback_controller: PlaybackController,
         settings_controller: SettingsController,
     ) -> None:
         """Connect the signals of the page to these controllers."""
@@ -71,8 +71,8 @@ class StartController:
         page.duplicate_requested.connect(lambda saved_cluster: self._change(partial(self._duplicate, saved_cluster)))
         page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._trash.remove, saved_cluster)))
         page.undo.clicked.connect(lambda: self._change(self._trash.undo))
-        page.recording_requested.connect(history_controller.open)
-        page.file_requested.connect(history_controller.open)
+        page.recording_requested.connect(playback_controller.open)
+        page.file_requested.connect(playback_controller.open)
         page.example_requested.connect(self._show_example)
         page.settings.clicked.connect(settings_controller.show_settings)
 
@@ -96,8 +96,8 @@ class StartController:
         shown, monitor = self._view.navigator.shown, self._view.monitor
         if isinstance(shown, File) and shown.path is not None:
             self.add_recording(shown.path)
-        elif self._view.demo is not None and monitor is not None and monitor.history is not None:
-            self.add_recording(monitor.history)  # the next start of the demo is another cluster
+        elif self._view.demo is not None and monitor is not None and monitor.recording_path is not None:
+            self.add_recording(monitor.recording_path)  # the next start of the demo is another cluster
         self._list_saved_clusters()
 
     def add_recording(self, path: Path) -> None:
@@ -117,7 +117,7 @@ class StartController:
             try:
                 await change()
             except SavedClusterError as error:
-                self._say(str(error))
+                self._show_error(str(error))
             self._list_saved_clusters()
             self.page.offer_undo(self._trash.last)
 
@@ -141,9 +141,9 @@ class StartController:
             path = Path(self._example.name, f"example-{time.time_ns()}.helios")
             await in_thread(partial(write_example, path))
         except FAILURES as error:
-            self._say(f"Cannot open the example: {reason_of(error)}.")
+            self._show_error(f"Cannot open the example: {reason_of(error)}.")
             return
         try:
             await self._host.open_recording(path)
         except RecordingError as error:
-            self._say(str(error))
+            self._show_error(str(error))

@@ -18,7 +18,7 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
     RecordingRow,
     SavedClusterRow,
-    read_history,
+    read_last_state,
     read_recording,
     recent_recordings,
 )
@@ -163,7 +163,7 @@ class StartPage(QWidget):
         if had_focus:
             self.take_focus()
         if self.isVisible():
-            self._tasks.start(self._read_histories())
+            self._tasks.start(self._read_last_states())
 
     def refresh(self) -> None:
         """Apply the current theme."""
@@ -182,7 +182,7 @@ class StartPage(QWidget):
         source = self._view.source
         self.back.show_parts("" if source is None else f"Back to {source.config.name}", "", "Esc")
         self._show_parts()
-        self._tasks.start(self._read_histories())
+        self._tasks.start(self._read_last_states())
         self._tasks.start(self._read_recordings())
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -192,11 +192,11 @@ class StartPage(QWidget):
 
     # Reading files
 
-    async def _read_histories(self) -> None:
+    async def _read_last_states(self) -> None:
         for row in tuple(self.saved_clusters):
-            history = await in_thread(partial(read_history, self._journal_of(row.saved_cluster)))
+            last_state = await in_thread(partial(read_last_state, self._journal_of(row.saved_cluster)))
             if row in self.saved_clusters:
-                row.show_history(history, time.time_ns())
+                row.show_last_state(last_state, time.time_ns())
 
     async def _read_recordings(self) -> None:
         found = []

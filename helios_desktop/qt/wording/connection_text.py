@@ -253,7 +253,7 @@ def _rejected_text(cause: Cause) -> str:
 
 def recording_text(source: ClusterSource) -> str:
     """Return how much is recorded and where, or why nothing is."""
-    status, path = source.recording, source.history
+    status, path = source.recording, source.recording_path
     if status is None or path is None:
         return "Nothing is recorded."
     if status.problem:
@@ -291,10 +291,10 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
         return Health.CRITICAL if self.observer.connection.phase is Phase.REJECTED else Health.DEGRADED
 
     @property
-    def sentence(self) -> str:
+    def summary(self) -> str:
         """What happened, and at which gateway if not at all of them."""
-        sentence = explain(self.cause, self.detail, self.observer.server, self.diagnosis).sentence
-        return sentence if self.is_shared else f"{observer_title(self.observer)}: {sentence}"
+        summary = explain(self.cause, self.detail, self.observer.server, self.diagnosis).summary
+        return summary if self.is_shared else f"{observer_title(self.observer)}: {summary}"
 
     @property
     def next_step(self) -> str:

@@ -71,7 +71,7 @@ async def test_a_declined_login_closes_the_recording(tmp_path: Path, err: io.Str
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
         assert reader.extent().observations == 3
-    assert f"gw:8080: {explain(Cause.SSH_CANCELLED, '').sentence}" in err.getvalue()
+    assert f"gw:8080: {explain(Cause.SSH_CANCELLED, '').summary}" in err.getvalue()
 
 
 async def test_existing_file_is_replaced_only_with_force(tmp_path: Path, err: io.StringIO) -> None:

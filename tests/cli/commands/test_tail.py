@@ -24,7 +24,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.failures import explain
 from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
-WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").sentence[:-1]
+WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").summary[:-1]
 PONG = '{"type":"pong","timestamp":"2024-01-15T10:30:01Z"}\n'
 
 
@@ -189,7 +189,7 @@ async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: Ou
     assert "connection_lost" in out.getvalue()
     assert "connection_rejected" in out.getvalue()
     assert monitor.config.is_unattended
-    assert err.getvalue().count(f"gw:8080: {explain(cause, '').sentence[:-1]}") == 1
+    assert err.getvalue().count(f"gw:8080: {explain(cause, '').summary[:-1]}") == 1
     assert "1 connection lost" in err.getvalue()
 
 

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, page
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
@@ -54,6 +54,6 @@ def captured(
 
 def screen(monitor: Monitor, width: int = 120, height: int = 35, choices: Choices | None = None) -> str:
     """Return the text of the view, with ordinary spaces."""
-    lines = page(Moments(monitor).take(), choices or Choices(), [], width, height)
+    lines = page(ViewReader(monitor).take(), choices or Choices(), [], width, height)
     assert [one.cell_length for one in lines] == [width] * height
     return "\n".join(one.plain for one in lines).replace("\xa0", " ")

@@ -8,15 +8,15 @@ from textual.geometry import Region
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal.app import Lines, TerminalView
-from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, selected_row
+from helios_desktop.cli.terminal.view_state import ViewReader
 from tests.cli.terminal.played import REAL_NAMES, PlayedMonitor, captured
 from tests.core.cluster.incidents.builders import incident_of
 from tests.core.export.story import story
 
 
 def view_of(monitor: PlayedMonitor, choices: Choices | None = None) -> TerminalView:
-    return TerminalView(Moments(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
+    return TerminalView(ViewReader(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
 
 
 def shown(view: TerminalView) -> str:
@@ -107,7 +107,7 @@ async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:
 
 
 def test_why_explains_the_problem_that_lasts_and_not_a_newer_one_that_is_over() -> None:
-    moment = Moments(PlayedMonitor(captured("leader_killed", 19))).take()
-    (lasting,) = moment.incidents
+    view_state = ViewReader(PlayedMonitor(captured("leader_killed", 19))).take()
+    (lasting,) = view_state.incidents
     over = incident_of("stopped", ["other"], since_ns=lasting.since_ns + 1, until_ns=lasting.since_ns + 2)
-    assert selected_row(dataclasses.replace(moment, incidents=(over, lasting)), Choices()) == 1
+    assert selected_row(dataclasses.replace(view_state, incidents=(over, lasting)), Choices()) == 1

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from helios_desktop.cli.terminal.cells import as_ascii
-from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, Mode
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.model.timestamps import NS
 from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
 from tests.core.export.story import story
@@ -76,7 +76,7 @@ def test_events_are_the_rows_of_the_timeline() -> None:
     assert [word in row for word, row in zip(words, rows[first:], strict=False)] == [True] * 4, text
 
 
-def test_incident_has_the_same_duration_in_its_row_and_in_its_story(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_incident_has_the_same_duration_in_its_row_and_in_its_description(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.cluster.incidents.grouping.CALM_NS", 8 * NS)  # the capture ends early
     monitor = PlayedMonitor(captured("leader_killed", 1_000))
     (duration,) = re.findall(r"for (\d+ s)", screen(monitor, choices=Choices("why", _newest(monitor))))[:1]
@@ -84,7 +84,7 @@ def test_incident_has_the_same_duration_in_its_row_and_in_its_story(monkeypatch:
 
 
 def _newest(monitor: PlayedMonitor) -> tuple[str, int]:
-    return Moments(monitor).take().incidents[0].key
+    return ViewReader(monitor).take().incidents[0].key
 
 
 def test_old_data_does_not_look_live() -> None:

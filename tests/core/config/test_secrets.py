@@ -155,7 +155,7 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
         if is_answered:
             unlocked.set()
 
-    secrets.say, secrets.on_answer = say, lambda: said.append("answered")
+    secrets.warn, secrets.on_answer = say, lambda: said.append("answered")
     monkeypatch.setattr(backend, "_called", unlocked.wait)
     monkeypatch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
     monkeypatch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", None if is_answered else 0)
@@ -170,7 +170,7 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
     backend, unlocked, said = _FakeKeyring(), threading.Event(), list[str]()
     backend.saved["helios-desktop", "prod/token"] = "t"
     secrets = Secrets(lambda: backend if unlocked.wait() else None)
-    secrets.say = said.append
+    secrets.warn = said.append
     with monkeypatch.context() as patch:
         patch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
         patch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", 0)
@@ -186,6 +186,6 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
 async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
     backend, said = _FakeKeyring(), list[str]()
     secrets = Secrets(lambda: backend)
-    secrets.say, backend.error = said.append, error
+    secrets.warn, backend.error = said.append, error
     await secrets.delete("prod", "token")
     assert any("“prod”" in sentence for sentence in said) is (error is not None)

@@ -320,7 +320,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
 
 
 def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.export.report_reading.MAX_STORY_EVENTS", 1)
+    monkeypatch.setattr("helios_desktop.core.export.report_reading.MAX_INCIDENT_EVENTS", 1)
     assert "Later incidents are left out." in report(stopped).text
 
 

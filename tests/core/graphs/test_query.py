@@ -69,8 +69,8 @@ def record(path: Path, runs: Sequence[Sequence[int]]) -> dict[int, float]:
 
 def graph_of(periods: Sequence[Period], scale: TimeScale, now_ns: int) -> GraphRow:
     graph = GraphRow(next(shown for shown in standard_graphs() if shown.key == COMMIT_RATE))
-    studied = scale.since_ns / NS, scale.until_ns / NS
-    graph.update(VisibleData(periods, scale, now_ns, periods[-1].state, studied=studied))
+    focus_s = scale.since_ns / NS, scale.until_ns / NS
+    graph.update(VisibleData(periods, scale, now_ns, periods[-1].state, focus_s=focus_s))
     return graph
 
 

@@ -6,10 +6,10 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
 from tests.core.journal.stream import FOLD, START_NS, ObservationStream
@@ -18,40 +18,40 @@ from tests.core.journal.stream import FOLD, START_NS, ObservationStream
 class RecordedStream:
     """A recorder and the stream that it records."""
 
-    def __init__(self, recorder: Recorder, stream: ObservationStream) -> None:
-        self.recorder = recorder
+    def __init__(self, appender: JournalAppender, stream: ObservationStream) -> None:
+        self.appender = appender
         self.stream = stream
 
     def record(self, *seen: RecordedObservation) -> None:
         """Record observations as the monitor does."""
         for one in seen:
-            self.recorder.record(one)
-            if self.recorder.wants_checkpoint:
-                self.recorder.put_checkpoint(self.stream.checkpoint())
+            self.appender.record(one)
+            if self.appender.wants_checkpoint:
+                self.appender.put_checkpoint(self.stream.checkpoint())
 
     async def recorded(self) -> None:
         """Wait until everything is on the disk."""
-        await until(lambda: self.recorder.status.last_event == self.stream.next_event - 1)
+        await until(lambda: self.appender.status.last_event == self.stream.next_event - 1)
 
     @property
     def problem(self) -> str:
         """The reason why nothing is recorded."""
-        return self.recorder.status.problem
+        return self.appender.status.problem
 
 
 @asynccontextmanager
-async def recording(recorder: Recorder, *, how: Opening = Opening.RECORDING) -> AsyncIterator[RecordedStream]:
+async def recording(appender: JournalAppender, *, how: Opening = Opening.RECORDING) -> AsyncIterator[RecordedStream]:
     """Open a recording, and close it at the end."""
-    assert await recorder.open() is how
+    assert await appender.open() is how
     try:
-        yield RecordedStream(recorder, ObservationStream(recorder.first_event))
+        yield RecordedStream(appender, ObservationStream(appender.first_event))
     finally:
-        await recorder.close()
+        await appender.close()
 
 
-def a_run() -> RecorderRun:
+def a_run() -> RunInfo:
     """Return the description of a run."""
-    return RecorderRun(START_NS, "test", FOLD, {"cluster": "Test"})
+    return RunInfo(START_NS, "test", FOLD, {"cluster": "Test"})
 
 
 async def until(condition: Callable[[], bool]) -> None:

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.journal import recorder
+from helios_desktop.core.journal import appender
+from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, tidy_text
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note, remove_note
 from helios_desktop.core.journal.writer import Writer
 from tests.core.journal.stream import NS, START_NS
 
@@ -69,7 +69,7 @@ def test_note_can_be_added_while_another_process_writes(tmp_path: Path) -> None:
 
 
 def test_note_in_a_file_that_cannot_be_written_is_an_error(recording: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recorder, "BUSY_S", 0.01)
+    monkeypatch.setattr(appender, "BUSY_S", 0.01)
     with closing(sqlite3.connect(recording)) as other:
         other.execute("BEGIN EXCLUSIVE")
         other.execute("ROLLBACK")
@@ -88,7 +88,7 @@ def test_note_in_a_read_only_file_is_an_error(recording: Path, monkeypatch: pyte
         # Like a read-only disk, which permissions cannot simulate for root.
         return sqlite3.connect(address.replace("mode=rw", "mode=ro"), uri=uri, timeout=timeout)
 
-    monkeypatch.setattr(recorder, "sqlite3", SimpleNamespace(connect=connect_to_read))
+    monkeypatch.setattr(appender, "sqlite3", SimpleNamespace(connect=connect_to_read))
     with pytest.raises(RecordingError, match=r"the disk is read-only\. Save a copy"):
         add_note(recording, new_note("lost", START_NS, START_NS))
 

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal import database
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlteredSchemaError, is_damage
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.search import latest_events
-from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.overview import OverviewReader
@@ -82,10 +82,10 @@ def test_journal_with_an_altered_schema_is_not_written_to(recording: Path) -> No
 
 async def test_journal_with_an_altered_schema_is_set_aside_for_a_new_one(recording: Path) -> None:
     hostile.SCHEMAS["another table"](recording)
-    recorder = Recorder(recording, RecorderRun(1, "test", 1))
-    assert await recorder.open() is Opening.RECORDING
-    aside = recorder.status.set_aside
-    await recorder.close()
+    appender = JournalAppender(recording, RunInfo(1, "test", 1))
+    assert await appender.open() is Opening.RECORDING
+    aside = appender.status.set_aside
+    await appender.close()
     assert aside is not None
     assert aside.exists()
 

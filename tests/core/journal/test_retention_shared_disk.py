@@ -7,9 +7,9 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.journal.appender import CHECKPOINT_BYTES, JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError
-from helios_desktop.core.journal.recorder import CHECKPOINT_BYTES, Recorder
 from helios_desktop.core.journal.retention import GIB, Retention, RetentionLimits
 from helios_desktop.core.journal.writer import Writer
 from tests.core.journal.recording import a_run
@@ -104,11 +104,11 @@ def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int]
 
 
 def test_few_large_observations_get_a_checkpoint_so_that_they_can_be_deleted(tmp_path: Path) -> None:
-    recorder, stream = Recorder(tmp_path / "a.journal", a_run()), ObservationStream()
+    appender, stream = JournalAppender(tmp_path / "a.journal", a_run()), ObservationStream()
     wanted = []
     for _checkpoint in range(2):
         for _half in range(2):
-            recorder.record(stream.frame(padding=CHECKPOINT_BYTES // 2))
-            wanted.append(recorder.wants_checkpoint)
-        recorder.put_checkpoint(stream.checkpoint())
+            appender.record(stream.frame(padding=CHECKPOINT_BYTES // 2))
+            wanted.append(appender.wants_checkpoint)
+        appender.put_checkpoint(stream.checkpoint())
     assert wanted == [False, True, False, True]

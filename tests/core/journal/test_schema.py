@@ -9,11 +9,11 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.journal import schema
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_journal, open_to_read
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import set_aside
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from tests.core.journal.recording import a_run, read, recording
 from tests.systems import assert_mode
@@ -33,9 +33,9 @@ def test_file_of_an_earlier_format_gets_one_message_and_is_unchanged(tmp_path: P
 
 async def test_journal_of_an_earlier_format_is_kept_and_a_new_one_is_recorded(tmp_path: Path) -> None:
     path = Path(shutil.copy(EARLIER, tmp_path))
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
-    status = live.recorder.status
+    status = live.appender.status
     assert status.had_earlier_format
     assert status.set_aside is not None
     assert status.set_aside.read_bytes() == EARLIER.read_bytes()
@@ -111,7 +111,7 @@ def test_file_that_is_set_aside_replaces_nothing(tmp_path: Path) -> None:
 
 async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, request: pytest.FixtureRequest) -> None:
     path = tmp_path / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
     before = path.read_bytes()
     request.getfixturevalue("without_fts5")
@@ -120,8 +120,8 @@ async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, requ
         check_recording(path)
     with pytest.raises(RecordingError, match=message):
         rebuild(path, tmp_path / "new.helios", Creator("test", 1))
-    recorder = Recorder(path, a_run())
-    await recorder.open()
-    await recorder.close()
-    assert "with FTS5" in recorder.status.problem
+    appender = JournalAppender(path, a_run())
+    await appender.open()
+    await appender.close()
+    assert "with FTS5" in appender.status.problem
     assert path.read_bytes() == before

@@ -19,8 +19,8 @@ import time
 from pathlib import Path
 from random import Random
 
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.writer_thread import RunInfo
 from tests.core.journal.stream import FOLD, ObservationStream
 
 
@@ -31,19 +31,19 @@ def say(*words: object) -> None:
 
 async def record(path: Path, rng: Random) -> None:
     """Record until the process is killed."""
-    recorder = Recorder(path, RecorderRun(time.time_ns(), "victim", FOLD))
-    say("opened", (await recorder.open()).name)
-    stream = ObservationStream(recorder.first_event, recorder.started_ns)
-    written, first = recorder.status.last_event, recorder.first_event
+    appender = JournalAppender(path, RunInfo(time.time_ns(), "victim", FOLD))
+    say("opened", (await appender.open()).name)
+    stream = ObservationStream(appender.first_event, appender.started_ns)
+    written, first = appender.status.last_event, appender.first_event
     while True:
         # Each observation reports one event, so that both counts are equal.
         for _ in range(2_000 if rng.random() < 0.01 else 10):
-            recorder.record(stream.frame())
-            if recorder.wants_checkpoint:
-                recorder.put_checkpoint(stream.checkpoint())
+            appender.record(stream.frame())
+            if appender.wants_checkpoint:
+                appender.put_checkpoint(stream.checkpoint())
         say("put", len(stream.seen))
-        if recorder.status.last_event != written:
-            written = recorder.status.last_event
+        if appender.status.last_event != written:
+            written = appender.status.last_event
             say("written", written - first + 1)
         await asyncio.sleep(0.005)
 

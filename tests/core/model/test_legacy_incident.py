@@ -9,8 +9,8 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.incidents.rows import incident_row
-from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
 from helios_desktop.core.model.incident import Incident
@@ -69,4 +69,4 @@ def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
             incidents += (*restored.open_incidents, *fold(restored, tick(state.now_ns + NS))[0].open_incidents)
         for incident in incidents:
             assert incident_row(incident, state.now_ns).incident.record()
-            assert incident_story(incident, state, None).period
+            assert describe_incident(incident, state, None).period

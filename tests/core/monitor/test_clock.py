@@ -10,10 +10,10 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.manifest import find_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import Event, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.observation import (
     ClockChange,
@@ -41,14 +41,14 @@ CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Creden
 class MonitorWithClock:
     """A monitor on a machine whose clock can be set. `steady_ns` is the time of the monitor's sessions."""
 
-    def __init__(self, recorder: Recorder | None = None) -> None:
+    def __init__(self, appender: JournalAppender | None = None) -> None:
         self.steady_ns = START_NS
         self.clock_error_ns = 0
         self.monitor = Monitor(
             CONFIG,
             now_ns=lambda: self.steady_ns,
             rng=random.Random(1),
-            recorder=recorder,
+            appender=appender,
             wall_ns=lambda: self.steady_ns + self.clock_error_ns,
         )
         self.seen: list[Observation] = []
@@ -84,8 +84,8 @@ class MonitorWithClock:
 
 
 @pytest.fixture
-async def recorder(tmp_path: Path) -> AsyncIterator[Recorder]:
-    made = Recorder(tmp_path / "a.journal", RecorderRun(START_NS, "test", FOLD_VERSION))
+async def appender(tmp_path: Path) -> AsyncIterator[JournalAppender]:
+    made = JournalAppender(tmp_path / "a.journal", RunInfo(START_NS, "test", FOLD_VERSION))
     assert await made.open() is Opening.RECORDING
     yield made
     await made.close()
@@ -146,14 +146,14 @@ async def test_sleep_of_the_machine_is_no_clock_change() -> None:
 
 
 @pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
-async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_ns: int) -> None:
-    machine = MonitorWithClock(recorder)
+async def test_recording_continues_after_a_clock_change(appender: JournalAppender, by_ns: int) -> None:
+    machine = MonitorWithClock(appender)
     machine.connect()
     machine.run(10)
     machine.clock_error_ns = by_ns
     machine.run(10)
     await machine.monitor.close_recording()
-    with JournalReader(recorder.path) as reader:
+    with JournalReader(appender.path) as reader:
         first, second = reader.runs()
         assert (first.ended_ns, second.started_ns) == (START_NS + 11 * NS, START_NS + 11 * NS + by_ns)
         rows = reader.rows(range(reader.first_event(), reader.end_event())).values()
@@ -164,10 +164,10 @@ async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_n
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)
-    overview_reader = await asyncio.to_thread(OverviewReader, recorder.path)
+    overview_reader = await asyncio.to_thread(OverviewReader, appender.path)
     survey = overview_reader.read()
     overview_reader.close()
-    saved = await asyncio.to_thread(save, recorder.path, recorder.path.with_name("b.helios"), Creator("test", 0))
+    saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), Creator("test", 0))
     assert saved.gaps == ()
     assert survey.last_ns == START_NS + 20 * NS + by_ns
     assert survey.missing_periods == ()

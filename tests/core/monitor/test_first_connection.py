@@ -22,7 +22,7 @@ from helios_desktop.core.system.terminal import printable
 
 A, B = "a:8080", "b:8080"
 START_NS = 1_705_314_600_000_000_000
-REFUSED = explain(Cause.REFUSED, "").sentence[:-1]
+REFUSED = explain(Cause.REFUSED, "").summary[:-1]
 BODY = {"node_id": "node1", "state": "Leader", "term": 5, "commit_index": 1, "last_applied": 1, "leader": "node1"}
 STATUS = json.dumps({"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": {**BODY, "peers": []}})
 PONG = '{"type":"pong","timestamp":"2024-01-15T10:30:00Z"}'
@@ -71,7 +71,7 @@ class Play:
     def sentence(self) -> str:
         """The message of the failure."""
         assert self.connection.failure is not None
-        return self.connection.failure.sentence
+        return self.connection.failure.summary
 
     @property
     def kind(self) -> FailureKind | None:
@@ -117,7 +117,7 @@ def test_kind_of_each_connection_error(phase: Phase, cause: Cause, kind: Failure
 def test_connection_error_contains_the_address_once() -> None:
     failure = Play().phase(Phase.BACKOFF, Cause.REFUSED, f"{A}: Connection refused").connection.failure
     assert failure is not None
-    assert failure.sentence.count(A) == failure.sentence.count("Connection refused") == 1
+    assert failure.summary.count(A) == failure.summary.count("Connection refused") == 1
 
 
 @pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.SILENT, Cause.UNREACHABLE])
@@ -174,7 +174,7 @@ def test_other_messages_do_not_replace_the_status(text: str) -> None:
 
 def test_error_message_of_the_gateway_is_shown() -> None:
     connection = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STOPPED).connection
-    assert "(the server sent: node1 is stopped)" in connection.timeout_failure().sentence
+    assert "(the server sent: node1 is stopped)" in connection.timeout_failure().summary
     assert connection.timeout_failure().kind is FailureKind.NO_STATUS
 
 
@@ -199,13 +199,13 @@ def test_disabled_raft_is_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(7).rest("Raft not enabled\n", 503)
     assert play.connection.failure is None
     assert play.wait(FIRST_STATUS_TIMEOUT_S - 7).kind is FailureKind.NO_STATUS
-    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in play.sentence
+    assert explain(Cause.RAFT_NOT_ENABLED, "").summary[:-1] in play.sentence
 
 
 def test_pongs_without_status_are_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(FIRST_STATUS_TIMEOUT_S)
     assert play.kind is FailureKind.NO_STATUS
-    assert explain(Cause.NO_STATUS, "").sentence[:-1] in play.sentence
+    assert explain(Cause.NO_STATUS, "").summary[:-1] in play.sentence
 
 
 # REST
@@ -236,7 +236,7 @@ def test_failure_of_all_gateways_has_a_line_per_gateway() -> None:
     assert play.connection.failure is None
     failure = play.phase(Phase.BACKOFF, Cause.REFUSED).connection.failure
     assert failure is not None
-    head, first, second = failure.sentence.splitlines()
+    head, first, second = failure.summary.splitlines()
     assert head == "No status from any of 2 servers:"
     assert first.startswith(f"  {A}: {REFUSED}")
     assert second.startswith(f"  {B}: Connected, but")
@@ -265,7 +265,7 @@ def test_gateway_without_status_counts_as_failed() -> None:
 
 def test_timeout_lists_the_state_of_each_gateway() -> None:
     play = Play(2).phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.CONNECTING, of=B)
-    error = play.connection.timeout_failure().sentence
+    error = play.connection.timeout_failure().summary
     assert f"{A}: {REFUSED}" in error
     assert f"{B}: No connection within this time." in error
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from helios_desktop.core.cluster.fold import Step, fold
+from helios_desktop.core.cluster.fold import FoldResult, fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import (
@@ -105,7 +105,7 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
 async def test_frame_that_breaks_the_fold_stays_at_its_member(
     watching: Watching, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def broken_fold(state: ClusterState, observation: Observation) -> Step:
+    def broken_fold(state: ClusterState, observation: Observation) -> FoldResult:
         if observation.text == "odd":
             raise ValueError("a bug")
         return fold(state, observation)

@@ -11,8 +11,8 @@ import pytest
 
 from helios_desktop.core.cluster.history.series import SeriesKey, restore_series
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.chunk import inflate
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
@@ -27,16 +27,16 @@ async def test_old_samples_are_dropped_from_memory_once_they_are_recorded(
     checkpoint_every: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.monitor.monitor.RECENT_NS", 10 * NS)
-    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", checkpoint_every)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", checkpoint_every)
     config = ClusterConfig("Test", (parse_address("etcd://n1"),), Credentials(), keeps_recent_only=True)
-    recorder = Recorder(tmp_path / "a.journal", describe_run(config, START_NS))
-    await recorder.open()
-    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(tmp_path / "a.journal", describe_run(config, START_NS))
+    await appender.open()
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
     monitor.feed.on_relayed(monitor.checkpoint())
     for observations in islice(of_etcd(sys.maxsize), 100):
         monitor.feed.on_relayed(observations)
     await monitor.close_recording()
-    with closing(sqlite3.connect(recorder.path)) as journal:
+    with closing(sqlite3.connect(appender.path)) as journal:
         rows = journal.execute("SELECT samples FROM checkpoint ORDER BY seq").fetchall()
     key = SeriesKey("lag", "n2", "value")
     assert len(restore_series(inflate(samples) for (samples,) in rows).get(key) or ()) == 100

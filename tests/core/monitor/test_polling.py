@@ -136,9 +136,9 @@ def test_each_cause_has_its_own_message_and_next_step() -> None:
         *(Cause.SOCKET_BLOCKED, Cause.SLEPT),
     )
     messages = [explain(reason, "") for reason in reasons]
-    assert all(message.sentence and message.next_step for message in messages)
+    assert all(message.summary and message.next_step for message in messages)
     assert (
-        len({message.sentence for message in messages})
+        len({message.summary for message in messages})
         == len({message.next_step for message in messages})
         == len(reasons)
     )

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -58,12 +58,12 @@ async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_rel
         assert lock.acquire()
         task, monitors = start(config, tmp_path, messages)
         await until(lambda: bool(monitors) and monitors[0].state.health.leader is not None)
-        assert monitors[0].history is None
+        assert monitors[0].recording_path is None
         (message,) = messages
         assert message.startswith(f"Not recorded: another process is recording this cluster to {journal}.")
         lock.release()
         await until(lambda: len(monitors) == 2 and monitors[1].state.health.leader is not None)
-        assert monitors[1].history == journal
+        assert monitors[1].recording_path == journal
         await stop(task)
     with JournalReader(journal) as reader:
         assert [run.ended_ns is not None for run in reader.runs()] == [True]
@@ -85,7 +85,7 @@ async def test_each_demo_cluster_has_a_journal_of_its_own(tmp_path: Path) -> Non
     async with embedded_gateway(seed=6) as one, embedded_gateway(seed=7) as other:
         starts = [start(replace(config_of(gateway), saved_id=""), tmp_path, []) for gateway in (one, other)]
         await until(lambda: all(monitors for _task, monitors in starts))
-        journals = {monitors[0].history for _task, monitors in starts}
+        journals = {monitors[0].recording_path for _task, monitors in starts}
         for task, _monitors in starts:
             await stop(task)
     assert len(journals - {None}) == 2

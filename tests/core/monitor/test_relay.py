@@ -8,14 +8,14 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer import Checkpoint
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.live_recorder import checkpoint_of
+from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from tests.core.monitor.test_clock import CONFIG, START_NS
 
 
@@ -27,13 +27,13 @@ def message(body: Checkpoint | list[Observation]) -> str:
 
 @pytest.mark.parametrize("at_ns", [2**63, -(2**63) - 1, 2**70])
 async def test_impossible_time_from_a_gateway_is_ignored(tmp_path: Path, at_ns: int) -> None:
-    recorder = Recorder(tmp_path / "a.journal", RecorderRun(START_NS, "test", FOLD_VERSION))
-    await recorder.open()
-    monitor = Monitor(CONFIG, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(tmp_path / "a.journal", RunInfo(START_NS, "test", FOLD_VERSION))
+    await appender.open()
+    monitor = Monitor(CONFIG, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
     good, bad = (message(checkpoint_of(blank_projection(time_ns), {})) for time_ns in (START_NS, at_ns))
     for text in (good, message([tick(at_ns)]), bad, message([tick(START_NS + NS)])):
         monitor._on_relayed(text)
     assert monitor.state.now_ns == START_NS + NS
     assert await monitor.close_recording() == 0
-    with JournalReader(recorder.path) as reader:
+    with JournalReader(appender.path) as reader:
         assert [one for _seq, one in reader.observations()] == [tick(START_NS + NS)]

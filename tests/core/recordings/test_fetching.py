@@ -27,7 +27,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
-from helios_desktop.core.recordings.live_recorder import checkpoint_of
+from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.net.failures import CallError, Failure

@@ -10,10 +10,10 @@ import pytest_asyncio
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -36,17 +36,17 @@ ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "http://a.examp
 
 async def recorded(path: Path, fold: int = FOLD_VERSION) -> ClusterProjection:
     """Record some three thousand frames and ticks, and return their projection."""
-    recorder = Recorder(path, RecorderRun(BEGIN_NS, "test", fold, ABOUT))
-    await recorder.open()
-    picture = blank_projection(BEGIN_NS, recorder.first_event)
+    appender = JournalAppender(path, RunInfo(BEGIN_NS, "test", fold, ABOUT))
+    await appender.open()
+    picture = blank_projection(BEGIN_NS, appender.first_event)
     seen = [connection_observation("node1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))]
     for second in range(SECONDS):
         at_ns = BEGIN_NS + second * NS
         seen.append(Observation("node1", 1, at_ns + 1, Kind.FRAME, guide_message(second)))
         seen.append(tick(at_ns + NS // 2))
     for observation in seen:
-        recorder.record(picture.apply(observation))
-    assert await recorder.close() == 0
+        appender.record(picture.apply(observation))
+    assert await appender.close() == 0
     return picture
 
 
@@ -78,7 +78,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     before = content_of(recording)
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert sentence == ""
-    assert replay.history == recording
+    assert replay.recording_path == recording
     assert replay.config.name == "prod-eu"
     assert replay.config.environment == "PROD"
     assert [address.host for address in replay.config.addresses] == ["a.example", "b.example"]
@@ -103,7 +103,7 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recor
     damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert "is damaged. You see a temporary copy" in sentence
-    with JournalReader(replay.history) as reader:
+    with JournalReader(replay.recording_path) as reader:
         assert reader.extent().observations == 2 * SECONDS + 1
     await replay.close()
 
@@ -114,10 +114,10 @@ async def test_a_recording_of_a_later_version_is_reprocessed_only_on_request(tmp
     picture = await recorded(path, fold=FOLD_VERSION + 1)
     replay, sentence = await opener.open(path, BEGIN_NS)
     assert sentence.startswith("Recorded by a later version: update Helios Desktop")
-    assert replay.history == path
+    assert replay.recording_path == path
     await replay.close()
     replay, _sentence = await opener.open(path, BEGIN_NS, reanalyzes=True)
-    with JournalReader(replay.history) as reader:
+    with JournalReader(replay.recording_path) as reader:
         assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
         assert reader.extent().events == picture.log.end - picture.log.start
     await replay.close()

@@ -61,7 +61,7 @@ async def test_seek_is_limited_to_the_recording(replay: Replay, at_s: int) -> No
     at_ns = min(max(at_s * NS, replay.first_ns), replay.last_ns)
     assert replay.now_ns() == at_ns
     assert replay.state.now_ns <= at_ns
-    with JournalReader(replay.history) as reader:
+    with JournalReader(replay.recording_path) as reader:
         last = reader.observation(reader.seq_at(at_ns))
     assert last is not None
     assert replay.state.now_ns == last.received_ns
@@ -99,7 +99,7 @@ async def test_seek_backwards_or_to_another_run_replaces_the_log(replay: Replay)
 
 
 async def test_seek_to_an_event(replay: Replay) -> None:
-    (number,) = events_of(replay.history, "leader_lost")
+    (number,) = events_of(replay.recording_path, "leader_lost")
     assert await replay.seek_event(number)
     assert replay.state.health.leader is None
     assert replay.log[number].type == "leader_lost"

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
 from tests.qt.recordings import go_on
@@ -23,12 +23,12 @@ class JournalWithGaps:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.recorder = Recorder(path, RecorderRun(round(START_S * NS), "test", FOLD_VERSION, {"cluster": "Demo"}))
+        self.appender = JournalAppender(path, RunInfo(round(START_S * NS), "test", FOLD_VERSION, {"cluster": "Demo"}))
 
     async def begin(self) -> Story:
         """Record for some seconds."""
-        await self.recorder.open()
-        story = Story(recorder=self.recorder)
+        await self.appender.open()
+        story = Story(appender=self.appender)
         story.go_live()
         go_on(story, BEFORE_S)
         await self.is_written(story)
@@ -38,11 +38,11 @@ class JournalWithGaps:
 
     async def is_written(self, story: Story) -> None:
         """Wait until everything is written."""
-        await until(lambda: self.recorder.status.last_event == story.monitor.log.end - 1)
+        await until(lambda: self.appender.status.last_event == story.monitor.log.end - 1)
 
     async def lose_some(self, story: Story) -> None:
         """Continue while nothing can be recorded, and then while it can."""
-        inbox = self.recorder._queue
+        inbox = self.appender._queue
         room, inbox._max_bytes = inbox._max_bytes, 0
         go_on(story, LOST_S)
         inbox._max_bytes = room
@@ -85,9 +85,9 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
 
 async def test_no_checkpoint_is_written_while_observations_are_lost(recorded: JournalWithGaps) -> None:
     story = await recorded.begin()
-    recorder = recorded.recorder
-    recorder._writer_thread.needs_checkpoint = True
-    recorder._queue._max_bytes = 0
+    appender = recorded.appender
+    appender._writer_thread.needs_checkpoint = True
+    appender._queue._max_bytes = 0
     go_on(story, 2)
-    assert not recorder.wants_checkpoint
+    assert not appender.wants_checkpoint
     await story.monitor.close_recording()

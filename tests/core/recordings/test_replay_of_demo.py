@@ -18,10 +18,10 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.search import latest_events
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
@@ -90,9 +90,9 @@ async def recorded(path: Path) -> RecordedDemo:
         address, members = parse_address(gateway.url), gateway.members()
         config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
         now_ns = make_clock()
-        recorder = Recorder(path, RecorderRun(now_ns(), "test", FOLD_VERSION))
-        await recorder.open()
-        recording = RecordedDemo(Monitor(config, now_ns=now_ns, rng=rng, recorder=recorder))
+        appender = JournalAppender(path, RunInfo(now_ns(), "test", FOLD_VERSION))
+        await appender.open()
+        recording = RecordedDemo(Monitor(config, now_ns=now_ns, rng=rng, appender=appender))
         watching = asyncio.create_task(recording.monitor.run())
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         # Each run contains a new member and a stopped leader, whatever else happens.
@@ -115,7 +115,7 @@ async def recorded(path: Path) -> RecordedDemo:
 @pytest.mark.slow
 async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # As in a long recording, most times are between two checkpoints.
-    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 40)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 40)
     recording = await recorded(tmp_path / "demo.journal")
     monitor, events = recording.monitor, recording.events
     state = first_state(tmp_path / "demo.journal")

@@ -12,13 +12,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.journal import files
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader
 from helios_desktop.core.journal.manifest import MissingSpan, find_manifest, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer

@@ -8,10 +8,10 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note
 from helios_desktop.core.recordings.opening import version_remark
 from helios_desktop.core.recordings.saving import rebuild, save
 from tests.core.journal.life import CREATOR, NS, kept_in, life, record

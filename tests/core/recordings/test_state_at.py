@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.state_at import EmptyError, position_at, restore_checkpoint, state_at
 from tests.qt.recordings import begin, elect, go_on
 
@@ -18,7 +18,7 @@ from tests.qt.recordings import begin, elect, go_on
 @pytest.fixture
 async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, list[ClusterState]]:
     """Return a journal of two runs with many checkpoints, and the live state after each observation."""
-    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 10)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 10)
     path, states = tmp_path / "a.journal", list[ClusterState]()
     for start_s in (1_700_000_000, 1_700_000_500):
         story = await begin(path, start_s)
@@ -88,9 +88,9 @@ async def test_event_numbers_continue_those_of_the_journal(
 
 
 async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -> None:
-    recorder = Recorder(tmp_path / "a.journal", RecorderRun(1, "test", FOLD_VERSION))
-    await recorder.open()
-    await recorder.close()
+    appender = JournalAppender(tmp_path / "a.journal", RunInfo(1, "test", FOLD_VERSION))
+    await appender.open()
+    await appender.close()
     with JournalReader(tmp_path / "a.journal") as reader:
         assert position_at(reader, 0).projection.state == ClusterState(now_ns=1)
 

@@ -119,8 +119,8 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
     opened_ns = time.time_ns()
 
     def has_history() -> bool:
-        assert monitors[-1].history is not None
-        with JournalReader(monitors[-1].history) as reader:
+        assert monitors[-1].recording_path is not None
+        with JournalReader(monitors[-1].recording_path) as reader:
             return any(observation.received_ns < opened_ns for _seq, observation in reader.observations())
 
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports[""].url) as http:

@@ -14,9 +14,9 @@ from nats.js.object_store import ObjectStore
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, save
@@ -46,7 +46,7 @@ async def nats(server: NatsServer) -> AsyncIterator[NatsConnection]:
 async def record(path: Path, *seconds: int, responses: Container[int] = ()) -> Path:
     """Record a tick at each of these seconds since `BEGIN_NS`, or a response of the cluster."""
     begin_ns = BEGIN_NS + seconds[0] * NS
-    recorder = Recorder(path, RecorderRun(begin_ns, "test", FOLD_VERSION, {"cluster": "orders"}))
+    recorder = JournalAppender(path, RunInfo(begin_ns, "test", FOLD_VERSION, {"cluster": "orders"}))
     await recorder.open()
     projection = blank_projection(begin_ns, recorder.first_event)
     for second in seconds:

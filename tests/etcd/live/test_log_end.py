@@ -52,7 +52,7 @@ def test_command_that_waits_for_its_first_status_gets_the_reason() -> None:
     cluster.respond("c:1", LOG_END, end_of(*DAMAGED))
     connection.update(cluster.state, ())
     assert connection.outage is not None
-    assert "c cannot read its WAL" in connection.outage.sentence
+    assert "c cannot read its WAL" in connection.outage.summary
 
 
 def test_incident_follows_the_reason(cluster: PolledCluster) -> None:

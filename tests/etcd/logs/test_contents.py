@@ -7,21 +7,21 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.etcd.logs.contents import read_contents
 from tests.etcd.logs.real_logs import real_lines
 
 
-def stories(folder: Path, prefix: str = "") -> list[IncidentStory]:
+def stories(folder: Path, prefix: str = "") -> list[IncidentDescription]:
     for name, lines in real_lines("stops").items():
         (folder / name).write_bytes(b"".join(prefix.format(name).encode() + line for line in lines))
     state, found = ClusterState(), dict[tuple[str, int], Incident]()
     for observation in read_contents(sorted(folder.iterdir()), lambda *_progress: None).observations:
         state, events = fold(state, observation)
         found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
-    return [incident_story(one, state, UTC) for one in found.values()]
+    return [describe_incident(one, state, UTC) for one in found.values()]
 
 
 @pytest.mark.parametrize(

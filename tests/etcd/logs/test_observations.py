@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import Severity
@@ -109,7 +109,7 @@ def test_incident_has_the_true_times_and_the_line_as_evidence() -> None:
     assert summaries(KILLED) == ["a was stopped for 30 s; b took over; there was no leader for 1.5 to 2.0 s"]
     assert (incident.since_ns, incident.until_ns, incident.severity) == (at(100), at(130), Severity.WARNING)
     assert incident.votes == Votes(2, 3, 2)
-    first, elected = incident_story(incident, folded(KILLED)[0], UTC).evidence
+    first, elected = describe_incident(incident, folded(KILLED)[0], UTC).evidence
     assert (first.source, elected.source) == ("b.log:77", "b.log:3")
     assert first.message is not None
     assert '"msg":"sign","took":"2s"' in first.message.text
@@ -154,9 +154,9 @@ def test_two_losses_are_one_incident_and_keep_their_times() -> None:
     assert [one.votes for one in incidents(past)] == [Votes(1, 3, 2)]
 
 
-def test_summary_and_story_have_the_same_duration() -> None:
+def test_summary_and_description_have_the_same_duration() -> None:
     past = history(faults=[fault("stopped", "b", 100.4, 169.3)])
-    story = incident_story(incidents(past)[0], folded(past)[0], UTC)
+    story = describe_incident(incidents(past)[0], folded(past)[0], UTC)
     assert summaries(past) == [plain_numbers(f"{story.title} {story.duration}")] == ["b was stopped for 1 min 9 s"]
 
 
@@ -194,7 +194,7 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
     past = history(KILLED.steps[3:], [fault(cause, "a", 100, 130)] * bool(cause), [outage(96, 101.5, is_proved=False)])
     state, events = folded(past)
     texts = [*map(summary, events), folded(past, 97)[0].health.text, folded(past, 110)[0].health.text]
-    texts += (incident_story(one, state, UTC).text.partition("What to do")[0] for one in incidents(past))
+    texts += (describe_incident(one, state, UTC).text.partition("What to do")[0] for one in incidents(past))
     assert not re.findall(r"(?i).*(?:that respond|monitor|connection|poll|from here).*", "\n".join(texts))
 
 

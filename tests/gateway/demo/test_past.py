@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident
@@ -35,7 +35,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
 
     def on_monitor(monitor: Monitor) -> None:
         monitors.append(monitor)
-        journals.append(monitor.history or tmp_path)
+        journals.append(monitor.recording_path or tmp_path)
         monitor.listen(on_events)
 
     started_ns = time.time_ns()
@@ -55,7 +55,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     assert [(outage.longest_ns or 0) < 5 * NS for outage in state.outages] == [True]
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
-    evidence = incident_story(incidents[-1], state, None).evidence
+    evidence = describe_incident(incidents[-1], state, None).evidence
     assert sum("is stopped" in line.what for line in evidence) == 1
     # Alerts come from what listeners get.
     assert min(event.observation.received_ns for event in live) > started_ns

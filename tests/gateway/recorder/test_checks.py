@@ -13,8 +13,8 @@ import pytest
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.timestamps import NS
@@ -158,7 +158,7 @@ async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_jour
 ) -> None:
     monkeypatch.setenv(CONFIG_HOME, str(tmp_path))
     monkeypatch.setenv("no_proxy", "*")
-    other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
+    other = JournalAppender(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()
     workload = workload_of({"orders": ObservedCluster(orders, SettingsFile())}, Overload())
     gateway = Gateway(workload.clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), workload.health)

@@ -38,7 +38,7 @@ from helios_desktop.core.monitor.feeds import DirectFeed
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
-from helios_desktop.core.recordings import live_recorder
+from helios_desktop.core.recordings import projection_writer
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import connection, timers
@@ -270,7 +270,7 @@ async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
     observed: Observed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION - 1}")
-    monkeypatch.setattr(live_recorder, "FOLD_VERSION", FOLD_VERSION - 1)
+    monkeypatch.setattr(projection_writer, "FOLD_VERSION", FOLD_VERSION - 1)
     monkeypatch.delattr("helios_desktop.core.monitor.feeds.restore_checked")
     async with observed.serving(), watching(observed.url) as monitor:
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)

@@ -96,9 +96,9 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     desk.host.window.view.navigator.show(opened)
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
-    assert panels.timeline.header.news.isVisibleTo(panels)
+    assert panels.timeline.header.unseen_button.isVisibleTo(panels)
     choose_action(window.commands["events.incidents"])
-    assert panels.timeline.header.news.isHidden()
+    assert panels.timeline.header.unseen_button.isHidden()
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 

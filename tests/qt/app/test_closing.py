@@ -44,8 +44,8 @@ async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> N
             press(window, "Ctrl+P")
         case "past":
             window.panels.charts.range.follow(30)  # the bar appears once the recording is longer than the graphs
-            await until(window.panels.history.isVisible)
-            window.panels.history.setFocus()
+            await until(window.panels.history_bar.isVisible)
+            window.panels.history_bar.setFocus()
             press(window, "Home")
             await until(lambda: window.windowTitle().startswith("REPLAY"))
         case "past incident":

@@ -46,7 +46,7 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: 
         session = SessionRestore(program, last)
         host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
         host.window.show()
-        tasks.start(session.run(host.window.say, restores=True))
+        tasks.start(session.run(host.window.show_error, restores=True))
         try:
             yield host.window
         finally:

@@ -90,13 +90,13 @@ async def test_adding_a_gateway_keeps_the_history(
     window, banner = host.window, host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
-    journal = monitor.history
+    journal = monitor.recording_path
     async with guide_server() as second:
         second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
         banner.addresses.setText(second.url)
         click(banner.add)
         await until(says(host, "The state of node3 is unknown"))
-        assert [(cluster.monitor or monitor).history for cluster in host.opened] == [journal]
+        assert [(cluster.monitor or monitor).recording_path for cluster in host.opened] == [journal]
         await until(lambda: "Failed to retrieve" in timeline(window))
 
 

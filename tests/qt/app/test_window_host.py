@@ -158,9 +158,9 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     window = host.window
     await host.open_recording(REAL / "stops.tar.xz")
     await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
-    assert window.view.story is not None
-    assert window.view.story.title == "cp1, cp2 and cp3 were stopped"
-    assert all(line.citation for line in window.view.story.evidence)
+    assert window.view.description is not None
+    assert window.view.description.title == "cp1, cp2 and cp3 were stopped"
+    assert all(line.citation for line in window.view.description.evidence)
     assert not window.panels.charts.graphs
     assert not recent_recordings(settings)
     assert "3 files" in window.panels.banner.text
@@ -180,10 +180,10 @@ async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
 @pytest.mark.parametrize("later", ["", "The file was saved."])
 async def test_banner_names_the_keyring_until_it_responds(host: WindowHost, program: Program, later: str) -> None:
     banner = host.window.panels.banner
-    program.secrets.say(WAITING)
+    program.secrets.warn(WAITING)
     assert banner.text == WAITING
     if later:
-        host.window.say(later)
+        host.window.show_error(later)
     program.secrets.on_answer()
     assert banner.text == later
 

@@ -26,7 +26,12 @@ async def test_keyring_may_respond_after_the_dialog_is_closed(
     failures: list[BaseException] = []
     window, tasks = QWidget(), Tasks(failures.append)
     connecting = ConnectController(
-        host, window, tasks, say=lambda _said: None, show_busy=lambda _is_busy: None, list_saved_clusters=lambda: None
+        host,
+        window,
+        tasks,
+        show_error=lambda _said: None,
+        show_busy=lambda _is_busy: None,
+        list_saved_clusters=lambda: None,
     )
     connecting.ask()
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))

@@ -17,7 +17,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.lanes import Lane, Lanes
-from helios_desktop.qt.graphs.legend import Look
+from helios_desktop.qt.graphs.legend import GraphStyle
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 
@@ -53,8 +53,8 @@ def leading(lanes: Lanes, lane: Lane | None) -> set[int]:
     picture.fill(DARK.background)
     painter = QPainter(picture)
     painter.translate(0, 18)
-    look = Look(DARK, measures_for(WIDTH), TimeStyle.UTC, short_names(NAMES), {}, (), ())
-    lanes.paint(painter, look, lane, is_past=False)
+    style = GraphStyle(DARK, measures_for(WIDTH), TimeStyle.UTC, short_names(NAMES), {}, (), ())
+    lanes.paint(painter, style, lane, is_past=False)
     painter.end()
     return {x for x in range(WIDTH) if picture.pixelColor(x, 18) == DARK.accent}
 

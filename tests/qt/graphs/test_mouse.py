@@ -85,7 +85,7 @@ def test_long_labels_of_the_axis_keep_clear_of_the_menus(panel: GraphsPanel, liv
     panel.redraw()
     assert graph(panel).axis.is_log
     shown = drawn(panel).drawn[0]
-    widest = max(measure_text(text, shown.look.measures.axis) for _share, text in shown.ticks())
+    widest = max(measure_text(text, shown.style.measures.axis) for _share, text in shown.ticks())
     assert shown.area.left() - NAME_GAP_PX - widest >= panel.rpc_menu.geometry().right() + 4
 
 

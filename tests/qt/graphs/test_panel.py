@@ -31,8 +31,8 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import listed_graphs
-from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -92,7 +92,7 @@ async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view:
     story = await no_quorum(tmp_path)
     show(view, story.monitor)
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
-    assert panel.drawn[0].look.bands[-1].text == "no leader", "only the panels count a duration that grows"
+    assert panel.drawn[0].style.bands[-1].text == "no leader", "only the panels count a duration that grows"
 
 
 def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:
@@ -376,14 +376,14 @@ def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
 
 
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Story) -> None:
-    history, now_ns = History(lambda: None), live.now_ns
-    history.first_ns = now_ns - 3_600 * NS
-    replayed = Period(history.first_ns, history.first_ns + NS, ClusterState(), SeriesStore(), ())
-    history.periods = (replayed,)
+    loader, now_ns = SampleLoader(lambda: None), live.now_ns
+    loader.first_ns = now_ns - 3_600 * NS
+    replayed = Period(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
+    loader.periods = (replayed,)
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
-    assert replayed not in history.known(view_of(live), live.monitor, scale)
-    history.is_loading = False
-    assert replayed in history.known(view_of(live), live.monitor, scale)
+    assert replayed not in loader.known(view_of(live), live.monitor, scale)
+    loader.is_loading = False
+    assert replayed in loader.known(view_of(live), live.monitor, scale)
 
 
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
@@ -392,17 +392,17 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     path, begun_ns = await written(recorded, until), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
-    history = History(lambda: None)
-    history.open(path)
-    await until(lambda: history.first_ns is not None)
-    history.known(view, recorded.monitor, scale)
-    await until(lambda: bool(history.periods) and not history.is_loading)
+    loader = SampleLoader(lambda: None)
+    loader.open(path)
+    await until(lambda: loader.first_ns is not None)
+    loader.known(view, recorded.monitor, scale)
+    await until(lambda: bool(loader.periods) and not loader.is_loading)
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded, until)
     replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
     show(view, replay)
-    await until(lambda: history.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
-    history.close()
+    await until(lambda: loader.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
+    loader.close()
     await replay.close()
 
 
@@ -443,22 +443,22 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
 ) -> None:
     story = await begin(tmp_path / "new.journal")
     show(view, story.monitor)
-    history = History(lambda: None)
-    history.open(story.monitor.history)
+    loader = SampleLoader(lambda: None)
+    loader.open(story.monitor.recording_path)
     scale = TimeScale(story.now_ns - 60 * NS, story.now_ns + 60 * NS, 1_000)
-    history.known(view, story.monitor, scale)
-    await until(lambda: not history._is_reading_span)
-    assert history.first_ns is None
+    loader.known(view, story.monitor, scale)
+    await until(lambda: not loader._is_reading_span)
+    assert loader.first_ns is None
     story.go_live()
     run(story, 20)
     await written(story, until)
 
     def is_known() -> bool:
-        history.known(view, story.monitor, scale)
-        return history.first_ns is not None
+        loader.known(view, story.monitor, scale)
+        return loader.first_ns is not None
 
     await until(is_known)
-    history.close()
+    loader.close()
     await story.monitor.close_recording()
 
 

@@ -24,7 +24,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import Legend, Look, spread
+from helios_desktop.qt.graphs.legend import GraphStyle, Legend, spread
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
@@ -67,11 +67,11 @@ def plot_of(
         since_ns, until_ns = scale.at(x), scale.at(x + px)
         outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
-    look = Look(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
+    style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
     stack = GraphStack(None)
     stack.setBackgroundBrush(DARK.background)
     (area,) = stack.arrange(QSize(1_100, 136), 100, 0, 1, 0)
-    stack.draw([Legend(graph, area, look)], scale, look, scale.until_ns)
+    stack.draw([Legend(graph, area, style)], scale, style, scale.until_ns)
     _STACKS.append(stack)
     return stack.plots[0]
 
@@ -109,7 +109,7 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
     }
     graph, data = GraphRow(range_graphs(series)[0]), plot._legend.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
-    plot.draw(Legend(graph, plot._legend.area, plot._legend.look), is_effect=True)
+    plot.draw(Legend(graph, plot._legend.area, plot._legend.style), is_effect=True)
     picture = picture_of(plot)
     assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
 

@@ -51,14 +51,14 @@ def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view:
     run(live, 20)
     run(live, 30, p99_ms=3.0)
     show(view, live.monitor)
-    graph(panel).update(drawn(panel).data._replace(studied=(START_S + 25, START_S + 40)))
+    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S + 25, START_S + 40)))
     assert reading(panel) == ("3 ms", "no rise")
 
 
 def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
     show(view, live.monitor)
-    graph(panel).update(drawn(panel).data._replace(studied=(START_S - 60, START_S + 30)))
+    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S - 60, START_S + 30)))
     assert reading(panel) == ("4 ms", "")
 
 
@@ -72,8 +72,8 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, 
     (incident,) = state.open_incidents
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
     period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
-    studied = incident.since_ns / NS, (incident.over_ns or 0) / NS
-    commits.update(VisibleData([period], scale, state.now_ns, state, studied=studied))
+    focus_s = incident.since_ns / NS, (incident.over_ns or 0) / NS
+    commits.update(VisibleData([period], scale, state.now_ns, state, focus_s=focus_s))
     assert commits.reading.value == ""
     assert commits.reading.detail.endswith("s without data")
 

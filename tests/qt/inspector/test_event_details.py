@@ -35,8 +35,8 @@ async def page(recorded: Story) -> AsyncIterator[EventDetails]:
 
 
 def numbers_of(recorded: Story, event_type: str) -> list[int]:
-    assert recorded.monitor.history is not None
-    return events_of(recorded.monitor.history, event_type)
+    assert recorded.monitor.recording_path is not None
+    return events_of(recorded.monitor.recording_path, event_type)
 
 
 def text_of(page: EventDetails) -> str:
@@ -107,8 +107,8 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(
 
 async def test_replay_reads_later_events_from_the_file(recorded: Story, until: Until) -> None:
     (lost,) = numbers_of(recorded, "leader_lost")
-    assert recorded.monitor.history is not None
-    replay = await open_replay(recorded.monitor.history, recorded.monitor.config)
+    assert recorded.monitor.recording_path is not None
+    replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)
     await replay.seek_event(lost)
     view = ViewContext(DARK, TimeStyle.UTC)
     show(view, replay)

@@ -15,7 +15,7 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
-from helios_desktop.qt.history.notes_controller import NoteDialog
+from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
@@ -154,8 +154,8 @@ async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands
     past.story.now_s += 2 * 3_600
     await past.errors(["the next day"])
     await written(past.story, until)
-    assert monitor.history is not None
-    past.window.view.navigator.open_file(await open_replay(monitor.history, monitor.config, first_ns))
+    assert monitor.recording_path is not None
+    past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config, first_ns))
     await past.settle()
     await past.chip(RowKind.ELECTIONS)
     assert past.texts[0] == "14 Nov"
@@ -336,7 +336,7 @@ async def test_export_key_works_in_the_filter(desk: Desk) -> None:
 
 
 async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path: Path) -> None:
-    path = past.story.monitor.history
+    path = past.story.monitor.recording_path
     assert path is not None
     await asyncio.to_thread(path.rename, tmp_path / "moved")
     past.panel.reload()

@@ -9,7 +9,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.style.theme import DARK
@@ -47,9 +47,9 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     made.deleteLater()
 
 
-async def degraded(host: FakeHost, recorder: Recorder | None = None) -> OpenCluster:
+async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:
     """Open a cluster that lost a follower."""
-    made = SimulatedStory(recorder=recorder)
+    made = SimulatedStory(appender=appender)
     await made.run(20)
     await made.fault(Stop(next(node for node in made.cluster.members() if node != made.leader)))
     await made.run(40)

@@ -112,7 +112,7 @@ def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster
 
 def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: Story) -> None:
     banner = banner_of(qtbot, live)
-    banner.say("The demo cannot start: <b>no free port</b>.")
+    banner.show_error("The demo cannot start: <b>no free port</b>.")
     live.status("node1")
     banner.refresh()
     assert banner.text == "The demo cannot start: <b>no free port</b>."
@@ -131,7 +131,7 @@ class _Recorded(SpyMonitor):
         return self.status
 
     @property
-    def history(self) -> Path | None:
+    def recording_path(self) -> Path | None:
         return Path("/recordings/demo.journal")
 
 

@@ -40,7 +40,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
 
 async def cut_off(path: Path | None) -> tuple[SimulatedStory, Incident]:
     """Return a cluster whose leader has been partitioned for half a minute, and the open incident."""
-    made = SimulatedStory(recorder=None if path is None else await open_recorder(path))
+    made = SimulatedStory(appender=None if path is None else await open_recorder(path))
     await made.run(15)
     await made.fault(Partition((made.leader,)))
     await made.run(30)
@@ -76,7 +76,7 @@ async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedSto
 async def test_past_incident_replaces_band_and_tiles_until_escape(
     window: MainWindow, past: SimulatedStory, until: Until
 ) -> None:
-    panels, story = window.panels, window.view.story
+    panels, story = window.panels, window.view.description
     assert story is not None
     header, since_ns, until_ns = panels.header, *story.span_ns
     assert "was partitioned" in panels.title.title.text()
@@ -95,7 +95,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     window.pacer.refresh()
     assert header.live.text() == f"Now: {past.story.monitor.state.health.headline}" != "Now: Healthy"
     assert header.time.text() == "Past incident, 1 minute ago"
-    assert window.view.story == story
+    assert window.view.description == story
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
     assert window.view.source is past.story.monitor
@@ -107,20 +107,20 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window: MainWindow) -> None:
-    story, replay = window.view.story, window.view.replay
+    story, replay = window.view.description, window.view.replay
     assert story is not None
     assert replay is not None
     click(window.panels.side.close_)
     window.panels.seek(replay.log.end - 1)
     assert (window.view.is_past_incident, window.panels.side.isVisible()) == (True, False)
     choose_action(window.commands["verdict.why"])
-    assert (window.view.story, window.panels.side.is_open("why")) == (story, True)
+    assert (window.view.description, window.panels.side.is_open("why")) == (story, True)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
-    incident, bar = window.view.incident, window.panels.history
+    incident, bar = window.view.incident, window.panels.history_bar
     assert incident is not None
     await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents()))
     bar.setFocus()
@@ -153,12 +153,12 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert (view.is_paused, view.is_past_incident) == (False, False)
     assert "was partitioned" in panels.why.text.plain_text
     panels.side.close_page()
-    assert (view.story, panels.charts.focus) == (None, None)
+    assert (view.description, panels.charts.focus) == (None, None)
 
     window.view.navigator.open_incident(incident)  # without a recording, the view pauses at its time
     assert (view.is_paused, view.is_past_incident, panels.header.pause.text()) == (True, True, "Go live")
     click(panels.header.pause)
-    assert (view.is_paused, view.story) == (False, None)
+    assert (view.is_paused, view.description) == (False, None)
 
 
 @pytest.mark.slow
@@ -170,7 +170,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     await made.fault(Heal())
     await made.run(25)
     await made.story.monitor.close_recording()
-    later = Story(start_s=later_s, recorder=await open_recorder(path, later_s))
+    later = Story(start_s=later_s, appender=await open_recorder(path, later_s))
     later.go_live()
     await written(later, until)
     show(window.view, later.monitor)
@@ -192,14 +192,14 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     replay = await open_replay(tmp_path / "other.journal", made.story.monitor.config)
     window.view.navigator.open_file(replay)
     await visit(window, incident, until)
-    header, story = window.panels.header, window.view.story
+    header, story = window.panels.header, window.view.description
     assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
     assert header.pause.text() == "Close recording", "the live cluster is another one"
     assert story is not None
     assert "Resolved" not in story.period
     assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
     press(window, "Esc")
-    assert (window.view.source, window.view.story) == (replay, None)
+    assert (window.view.source, window.view.description) == (replay, None)
 
 
 @pytest.mark.slow
@@ -208,7 +208,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     before = window.view.live
     assert before is not None
     show(window.view, live.monitor)
-    assert (window.view.story, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
+    assert (window.view.description, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
     await before.close_recording()
 
 

@@ -7,7 +7,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QAbstractItemView, QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
@@ -63,8 +63,8 @@ async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApp
 
 @pytest.mark.parametrize("then", ["", "hold", "replay"])
 async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, then: str) -> None:
-    async def seven(recorder: Recorder) -> GalleryCluster:
-        cluster = await elected(*NINE[:7], recorder=recorder)
+    async def seven(appender: JournalAppender) -> GalleryCluster:
+        cluster = await elected(*NINE[:7], appender=appender)
         await cluster.fault(Stop(cluster.leader))
         await cluster.run(20)
         return cluster
@@ -84,7 +84,7 @@ async def test_splitter_can_be_seen(qapp: QApplication) -> None:
 
 async def test_node10_comes_after_node9(qapp: QApplication) -> None:
     names = [f"node{number}" for number in range(8, 13)]
-    async with staged(qapp, State("node10", lambda recorder: elected(*names, recorder=recorder)), DARK) as stage:
+    async with staged(qapp, State("node10", lambda appender: elected(*names, appender=appender)), DARK) as stage:
         panels = stage.window.panels
         tiles = sorted(panels.nodes.tiles.values(), key=lambda tile: (tile.y(), tile.x()))
         assert [tile.tile.node for tile in tiles] == names

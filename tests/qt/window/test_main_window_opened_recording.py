@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.history.saving_dialogs import SaveDialog
+from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.export.reported import read_page, report
@@ -69,7 +69,7 @@ async def test_recording_with_damaged_metadata_is_shown(
         connection.execute(change)
     replay = await show(path)
     assert window.view.source is replay
-    await until(lambda: window.panels.history.overview is not None)
+    await until(lambda: window.panels.history_bar.overview is not None)
     choose_action(window.commands["recording.save"])
 
 
@@ -95,7 +95,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     assert replay.now_ns() < replay.last_ns
-    dialog = window.history_controller.saving.save_recording(None, None, None)
+    dialog = window.playback_controller.saving.save_recording(None, None, None)
     assert dialog is not None
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
     assert untils == {"until 2024-01-15 10:31:00 UTC"}

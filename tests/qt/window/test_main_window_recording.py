@@ -30,7 +30,7 @@ class RecordingMonitor(SpyMonitor):
         return self.status
 
     @property
-    def history(self) -> Path | None:
+    def recording_path(self) -> Path | None:
         """A path that is not read."""
         return None if self.status is None else Path("/nowhere/demo.journal")
 

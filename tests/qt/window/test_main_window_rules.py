@@ -52,7 +52,7 @@ async def test_graphs_can_be_read_as_a_table(
     window.resize(1280, 1000)
     window.show()
     show(window.view, recorded.monitor)
-    await until(lambda: bool(window.panels.history.accessibleDescription()))
+    await until(lambda: bool(window.panels.history_bar.accessibleDescription()))
     await until(lambda: any(table.isVisible() for table in window.panels.charts.tables))
     table = next(table for table in window.findChildren(QTableView) if table.isVisible())
     assert table.accessibleName()

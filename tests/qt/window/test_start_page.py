@@ -153,4 +153,4 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     show(window.view, None)
     await until(lambda: bool(window.start_page.recordings))
     click(window.start_page.recordings[0])
-    await until(lambda: host.recordings == [recorded.monitor.history])
+    await until(lambda: host.recordings == [recorded.monitor.recording_path])

@@ -114,7 +114,7 @@ def test_retry_ranks_like_backoff(live: Story) -> None:
 
 
 def test_cause_is_named_once() -> None:
-    sentence = explain(Cause.REFUSED, "a:1: Connection refused").sentence
+    sentence = explain(Cause.REFUSED, "a:1: Connection refused").summary
     assert sentence == "Connection refused: nothing is listening on that port (a:1)."
 
 

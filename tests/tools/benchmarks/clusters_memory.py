@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
@@ -26,9 +26,9 @@ async def _growth_mib(folder: Path, hours: float) -> float:
     config = ClusterConfig("Benchmark", (parse_address("etcd://n1"),), Credentials(), keeps_recent_only=True)
     monitors = []
     for number in range(CLUSTERS):
-        recorder = Recorder(folder / f"{number}.journal", describe_run(config, START_NS))
-        await recorder.open()
-        monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+        appender = JournalAppender(folder / f"{number}.journal", describe_run(config, START_NS))
+        await appender.open()
+        monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
         monitor.feed.on_relayed(monitor.checkpoint())
         monitors.append(monitor)
     seconds, sizes_mib = of_etcd(sys.maxsize), []

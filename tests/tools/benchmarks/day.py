@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.model.observation import (
     ConnectionChange,
@@ -150,9 +150,11 @@ async def record(path: Path, source: str, hours: float, elections: int = 0) -> N
     is_go = source == "the Go gateway"
     seconds = of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
     config = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
-    recorder = Recorder(path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
-    await recorder.open()
-    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(
+        path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600)
+    )
+    await appender.open()
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
     monitor.feed.on_relayed(monitor.checkpoint())
     for second, observations in enumerate(islice(seconds, count), 1):
         monitor.feed.on_relayed(observations)

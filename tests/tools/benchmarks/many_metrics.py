@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.observation import (
     ConnectionChange,
@@ -65,9 +65,9 @@ def _period(number: int, metrics: int) -> list[Observation]:
 
 async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
     config = ClusterConfig("Benchmark", (parse_address("node1:8080"),), Credentials())
-    recorder = Recorder(folder / "a.journal", describe_run(config, START_NS))
-    await recorder.open()
-    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(folder / "a.journal", describe_run(config, START_NS))
+    await appender.open()
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
     monitor.feed.on_relayed(monitor.checkpoint())
     monitor.feed.on_relayed([connection_observation("node1", 1, START_NS, ConnectionChange(Phase.LIVE))])
     for number in range(1, periods + 1):

@@ -4,7 +4,7 @@ import json
 import re
 from typing import Any, Final
 
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange, Status
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS
@@ -29,7 +29,7 @@ _UPTIME: Final = re.compile(r'_uptime":"')
 class GalleryCluster:
     """Each node has a gateway of its own, which `story` observes. `names` stand for node1, node2 and so on.
 
-    A `recorder` must be open, and its run must have begun at `START_S`. `adds` is added to all indices and counts; if
+    A `appender` must be open, and its run must have begun at `START_S`. `adds` is added to all indices and counts; if
     it is not 0, latencies are minutes long and uptimes months.
     """
 
@@ -38,7 +38,7 @@ class GalleryCluster:
         *names: str,
         name: str = "prod-eu",
         environment: str = "PROD",
-        recorder: Recorder | None = None,
+        appender: JournalAppender | None = None,
         adds: int = 0,
     ) -> None:
         self._adds = adds
@@ -50,7 +50,7 @@ class GalleryCluster:
             name=name,
             environment=environment,
             start_s=START_S,
-            recorder=recorder,
+            appender=appender,
         )
         self._cluster = SimulatedCluster(simulation, now_ns=lambda: self.story.now_ns)
         self._cluster.listen(self._on_notice)
@@ -154,9 +154,9 @@ def _type_of(body: object) -> str:
             return "custom_metrics"
 
 
-async def elected(*names: str, recorder: Recorder | None = None, **more: Any) -> GalleryCluster:
+async def elected(*names: str, appender: JournalAppender | None = None, **more: Any) -> GalleryCluster:
     """Three minutes of a cluster whose leader was stopped for a while; all is well again."""
-    cluster = GalleryCluster(*names, recorder=recorder, **more)
+    cluster = GalleryCluster(*names, appender=appender, **more)
     await cluster.run(90)
     first = cluster.leader
     await cluster.fault(Stop(first))

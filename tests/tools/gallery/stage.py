@@ -121,8 +121,8 @@ async def staged(
         host = FakeHost(folder / "config")
         for saved_cluster in PROFILES:
             host.saved_clusters.save(saved_cluster)
-        recorder = await open_recorder(folder / "cluster.journal")
-        cluster = await state.open_cluster(recorder)
+        appender = await open_recorder(folder / "cluster.journal")
+        cluster = await state.open_cluster(appender)
         if cluster is not None:
             opened = host.open(cluster.story)
             if opened.config.environment == "DEMO":
@@ -142,7 +142,7 @@ async def staged(
             window.close()
             await window.shut_down()
             window.deleteLater()
-            await (recorder.close() if cluster is None else cluster.story.monitor.close_recording())
+            await (appender.close() if cluster is None else cluster.story.monitor.close_recording())
 
 
 async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from PySide6.QtGui import QFont, QTextLayout
 
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.messages import MAX_INT64
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.style.theme import ui_font
@@ -20,7 +20,7 @@ FIFTY: Final = tuple(f"raft-{number}-of-the-ledger-in-the-second-availability-z"
 SCRIPTS: Final = ("κόμβος-Α", "узел-Щука", "节点三", "ノード四", "צומת־5")
 """Greek and Cyrillic are in the bundled faces; the others come from the system, where it has them."""
 
-OpenStory = Callable[[Recorder], Awaitable[GalleryCluster | None]]
+OpenStory = Callable[[JournalAppender], Awaitable[GalleryCluster | None]]
 
 
 class State(NamedTuple):
@@ -37,72 +37,72 @@ class State(NamedTuple):
     goes_on_s: int = 0
 
 
-async def _empty(_recorder: Recorder) -> None:
+async def _empty(_appender: JournalAppender) -> None:
     return None
 
 
-async def _loading(recorder: Recorder) -> GalleryCluster:
-    cluster = GalleryCluster(*THREE, recorder=recorder)
+async def _loading(appender: JournalAppender) -> GalleryCluster:
+    cluster = GalleryCluster(*THREE, appender=appender)
     for gateway in cluster.gateways.values():
         cluster.story.phase(gateway, Phase.AUTHENTICATING)
         cluster.story.phase(gateway, Phase.CONNECTING)
     return cluster
 
 
-async def _live(recorder: Recorder) -> GalleryCluster:
-    return await elected(*THREE, recorder=recorder)
+async def _live(appender: JournalAppender) -> GalleryCluster:
+    return await elected(*THREE, appender=appender)
 
 
-async def _nine(recorder: Recorder) -> GalleryCluster:
-    return await elected(*NINE, recorder=recorder, name="staging", environment="STAGE")
+async def _nine(appender: JournalAppender) -> GalleryCluster:
+    return await elected(*NINE, appender=appender, name="staging", environment="STAGE")
 
 
-async def _long(recorder: Recorder) -> GalleryCluster:
+async def _long(appender: JournalAppender) -> GalleryCluster:
     name = "Payments ledger, European region, second availability zone"
-    return await elected(*LONG, recorder=recorder, name=name, environment="PRE-PRODUCTION")
+    return await elected(*LONG, appender=appender, name=name, environment="PRE-PRODUCTION")
 
 
-async def _large(recorder: Recorder) -> GalleryCluster:
-    return await elected(*FIFTY, recorder=recorder, adds=MAX_INT64 - 10**12)
+async def _large(appender: JournalAppender) -> GalleryCluster:
+    return await elected(*FIFTY, appender=appender, adds=MAX_INT64 - 10**12)
 
 
-async def _eleven(recorder: Recorder) -> GalleryCluster:
-    return await elected(*THREE, recorder=recorder, adds=12_345_678_901)
+async def _eleven(appender: JournalAppender) -> GalleryCluster:
+    return await elected(*THREE, appender=appender, adds=12_345_678_901)
 
 
-async def _scripts(recorder: Recorder) -> GalleryCluster:
+async def _scripts(appender: JournalAppender) -> GalleryCluster:
     names = [name for name in SCRIPTS if has_glyphs(name, ui_font())]
-    return await elected(*names, recorder=recorder, name="Πειραιάς / Одесса", environment="ТЕСТ")
+    return await elected(*names, appender=appender, name="Πειραιάς / Одесса", environment="ТЕСТ")
 
 
-async def _stale(recorder: Recorder) -> GalleryCluster:
-    cluster = await elected(*THREE, recorder=recorder)
+async def _stale(appender: JournalAppender) -> GalleryCluster:
+    cluster = await elected(*THREE, appender=appender)
     cluster.mute(*cluster.names)
     await cluster.run(14)
     return cluster
 
 
-async def _turned_off(recorder: Recorder) -> GalleryCluster:
-    cluster = await elected(*THREE, recorder=recorder)
+async def _turned_off(appender: JournalAppender) -> GalleryCluster:
+    cluster = await elected(*THREE, appender=appender)
     cluster.story.monitor.subscribe(frozenset())
     for gateway in cluster.gateways.values():
         cluster.story.sent_subscribe(gateway, frozenset())
     return cluster
 
 
-async def _down(recorder: Recorder) -> GalleryCluster:
-    cluster = await elected(*THREE, recorder=recorder)
+async def _down(appender: JournalAppender) -> GalleryCluster:
+    cluster = await elected(*THREE, appender=appender)
     await cluster.fault(Stop(next(node for node in cluster.names if node != cluster.leader)))
     await cluster.run(33)
     return cluster
 
 
-async def _demo(recorder: Recorder) -> GalleryCluster:
-    return await elected(*THREE, recorder=recorder, name="Demo", environment="DEMO")
+async def _demo(appender: JournalAppender) -> GalleryCluster:
+    return await elected(*THREE, appender=appender, name="Demo", environment="DEMO")
 
 
-async def _no_quorum(recorder: Recorder) -> GalleryCluster:
-    cluster = await elected(*THREE, recorder=recorder)
+async def _no_quorum(appender: JournalAppender) -> GalleryCluster:
+    cluster = await elected(*THREE, appender=appender)
     follower = next(node for node in cluster.names if node != cluster.leader)
     for node in (follower, cluster.leader):
         await cluster.fault(Stop(node))
@@ -110,8 +110,8 @@ async def _no_quorum(recorder: Recorder) -> GalleryCluster:
     return cluster
 
 
-async def _refused(recorder: Recorder) -> GalleryCluster:
-    cluster = await elected(*THREE, recorder=recorder)
+async def _refused(appender: JournalAppender) -> GalleryCluster:
+    cluster = await elected(*THREE, appender=appender)
     for node in cluster.names:
         cluster.lose(node, Cause.NOT_ADMIN, Phase.REJECTED, detail="HTTP 403: admin role required")
     cluster.story.tick()

@@ -226,8 +226,8 @@ def _alerts_during(history: History, period: Period) -> list[Notification]:
 def _is_announced(truth: SequenceTruth, history: History, fault: TrueFault) -> bool:
     """The first two losses of a member each need a notification. Otherwise an alert that still lasts is enough."""
     losses = [other for other in truth.faults if other.node == fault.node and other.kind in LOST_KINDS]
-    is_news = fault in sorted(losses, key=lambda loss: loss.since)[:2]
-    alerts = history.sent(fault.since, fault.until + REPORT_S) if is_news else _alerts_during(history, fault)
+    is_new = fault in sorted(losses, key=lambda loss: loss.since)[:2]
+    alerts = history.sent(fault.since, fault.until + REPORT_S) if is_new else _alerts_during(history, fault)
     return any(
         fault.node in news.nodes or fault.node in news.text or news.key == ("observer_lost", "") for news in alerts
     )

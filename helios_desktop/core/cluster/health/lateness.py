@@ -42,7 +42,7 @@ def has_slept(state: ClusterState, since_ns: int) -> bool:
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
 
 
-def news_since_ns(state: ClusterState) -> int:
+def fresh_since_ns(state: ClusterState) -> int:
     """Return since when a finding or a status counts as one of the last tick. A late tick stands for those missed."""
     tick_ns, sleep = state.last_tick.received_ns if state.last_tick else 0, state.last_sleep
     return sleep.since_ns + 1 if sleep and sleep.until_ns == tick_ns <= sleep.since_ns + _NAP_NS else tick_ns

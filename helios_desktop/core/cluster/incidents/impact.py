@@ -1,4 +1,4 @@
-"""Keeps the evidence of an incident, and what it meant for the cluster, so that its story needs nothing else."""
+"""Keeps the evidence of an incident, and what it meant for the cluster, which is all that its description needs."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator

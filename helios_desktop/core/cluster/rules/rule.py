@@ -1,6 +1,6 @@
 """How a rule is declared. Each file in `rules/` has one, and nothing else needs to know it.
 
-Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md` all follow from it.
+Health, incidents, alerts, advice, their descriptions, the graphs and `docs/rules.md` all follow from it.
 """
 
 import math

@@ -67,7 +67,7 @@ class Handover:
         waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
-    def is_news(self, text: str, now_ns: int) -> bool:
+    def is_new(self, text: str, now_ns: int) -> bool:
         """Return whether to pass on a message that the new socket delivers after `switch`."""
         return now_ns > self._until_ns or self._take(self._read(text))
 

@@ -492,7 +492,7 @@ class HeliosSession:
                 self._add_input(FirstFrame(socket.epoch))
             at_ns, handover, is_old = self._now_ns(), socket.handover, socket.renewal is not None
             if self._connection.accept_frame(socket.epoch, at_ns) and (
-                handover is None or is_old or handover.is_news(text, at_ns)
+                handover is None or is_old or handover.is_new(text, at_ns)
             ):
                 self._pass_on(socket, text, at_ns)
             if handover is not None and is_old and handover.add_old(text, at_ns):

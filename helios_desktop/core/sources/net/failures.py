@@ -250,18 +250,18 @@ class CallError(Exception):
 class FailureMessage:
     """What the user reads.
 
-    sentence:  what happened, with the detail in brackets
+    summary:   what happened, with the detail in brackets
     next_step: what to do about it, "" for nothing
-    title, reason: the two parts of `sentence`, without full stops
+    title, reason: the two parts of `summary`, without full stops
     """
 
-    sentence: str
+    summary: str
     next_step: str
     title: str
     reason: str
 
     def __str__(self) -> str:
-        return f"{self.sentence} {self.next_step}".rstrip()
+        return f"{self.summary} {self.next_step}".rstrip()
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -24,7 +24,7 @@ from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRIC
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
 from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.responses import Member, split_url
-from helios_desktop.etcd.live.routes.ssh_site import Site, visit
+from helios_desktop.etcd.live.routes.ssh_site import Site, inspect_site
 from helios_desktop.etcd.ssh.machine import Attempts, PasswordNeededError, SshMachine, SshMachines
 from helios_desktop.etcd.ssh.master import SshChannel
 
@@ -112,7 +112,7 @@ class SshRoute:
         self._located: Address | None = None
         """Where the client port was found last."""
         self._is_down = False
-        self._visits: defaultdict[SshMachine, Attempts] = defaultdict(
+        self._inspections: defaultdict[SshMachine, Attempts] = defaultdict(
             lambda: Attempts(has_user=endpoint.ask is not None)
         )
         self._ports: defaultdict[int, _Port] = defaultdict(_Port)
@@ -146,7 +146,7 @@ class SshRoute:
 
     def retry_now(self) -> None:
         """See `Route`."""
-        self._visits.clear()
+        self._inspections.clear()
         self._ports.clear()
         for machine in (self._named, self._own or self._named):
             machine.retry_now()
@@ -154,7 +154,7 @@ class SshRoute:
     def skip_backoff(self) -> None:
         """See `Route`."""
         self._ports.clear()
-        for attempts in (*self._visits.values(), self._named.logins, (self._own or self._named).logins):
+        for attempts in (*self._inspections.values(), self._named.logins, (self._own or self._named).logins):
             if not _is_final(attempts.failure):
                 attempts.reset()
 
@@ -194,18 +194,18 @@ class SshRoute:
     async def _choose_site(self) -> Site:
         machine = await self.log_in()
         try:
-            site = await self._visit(machine)
+            site = await self._inspect(machine)
         except CallError as error:
             if machine is not self._own:
                 raise
-            site = await self._visit(await self._log_in_elsewhere(machine, error.failure))
+            site = await self._inspect(await self._log_in_elsewhere(machine, error.failure))
         self._has_own_worked |= site.machine is self._own
         site.machine.has_served = True
         return site
 
-    async def _visit(self, machine: SshMachine) -> Site:
-        with self._visits[machine].attempt():
-            site = await visit(machine, self._target)
+    async def _inspect(self, machine: SshMachine) -> Site:
+        with self._inspections[machine].attempt():
+            site = await inspect_site(machine, self._target)
             if not self._has_own_files:
                 await site.find_distribution()
             return site

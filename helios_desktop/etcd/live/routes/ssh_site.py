@@ -205,7 +205,7 @@ class Site:
         return Failure(Cause.TLS, detail_of(text), diagnosis=diagnosis)
 
 
-async def visit(machine: SshMachine, target: str) -> Site:
+async def inspect_site(machine: SshMachine, target: str) -> Site:
     """Log in if necessary, and return the site without its distribution. Raises `CallError`."""
     master = await machine.log_in()
     programs = frozenset(await master.query(_FIND_PROGRAMS))

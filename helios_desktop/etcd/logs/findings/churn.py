@@ -18,7 +18,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.elections import LeaderTransition, is_deposed, is_split
 from helios_desktop.etcd.logs.findings.stops import Downtime, ProcessEnd, Stops
 from helios_desktop.etcd.logs.history import LoggedFault
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes, LoggedLeadership, in_series
 from helios_desktop.etcd.logs.timeline.members import Run
 
@@ -65,7 +65,7 @@ def election_faults(
 def _has_lost_quorum(leadership: LoggedLeadership) -> bool:
     own, following = leadership.own, leadership.following
     is_elected_again = following is not None and following.leader == leadership.leader
-    return is_elected_again or (own is not None and own.left is not None and own.left.says is Says.STEPPED_DOWN)
+    return is_elected_again or (own is not None and own.left is not None and own.left.tag is Tag.STEPPED_DOWN)
 
 
 def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
@@ -106,18 +106,18 @@ def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> boo
 def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     """Yield the changes of the member list."""
     runs = [run for timeline in past.timelines.values() for run in timeline.runs]
-    edits: dict[tuple[Says, str], LineEntry] = {}
+    edits: dict[tuple[Tag, str], LineEntry] = {}
     for edit in sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns):
-        edits.setdefault((edit.says, edit.peer), edit)
+        edits.setdefault((edit.tag, edit.peer), edit)
     done = {}
-    for (says, member), edit in edits.items():
-        started_ns = past.next_sign_of_life(member, edit.at_ns) if says is Says.ADDED else None
+    for (tag, member), edit in edits.items():
+        started_ns = past.next_sign_of_life(member, edit.at_ns) if tag is Tag.ADDED else None
         done[edit.at_ns] = min(started_ns or edit.at_ns, edit.at_ns + PLANNED_NS)
     for series in in_series(edits.values(), lambda entry, other: other.at_ns - done[entry.at_ns] <= CHANGE_PAUSE_NS):
         phrases: dict[str, list[str]] = {}
         for edit in series:
-            is_learner = edit.says is Says.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
-            phrases.setdefault(edit.says.name.lower() + (" as a learner" if is_learner else ""), []).append(
+            is_learner = edit.tag is Tag.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
+            phrases.setdefault(edit.tag.name.lower() + (" as a learner" if is_learner else ""), []).append(
                 past.name(edit.peer)
             )
         detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())

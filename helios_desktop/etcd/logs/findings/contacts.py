@@ -16,7 +16,7 @@ from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.elections import LeaderTransition, has_timed_out
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
 from helios_desktop.etcd.logs.timeline.leaders import (
     DELAY_NS,
     NO_RESPONSE,
@@ -75,7 +75,7 @@ def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[Log
             if left is None or woke_ns is None or not stay.since_ns < began_ns < due_ns < woke_ns <= left.at_ns:
                 continue
             is_voter = stay.member in past.config(stay.member, began_ns).voters
-            has_lost = any(entry.says in {Says.LOST, Says.ELECTED} for entry in log.between(woke_ns, left.at_ns + NS))
+            has_lost = any(entry.tag in {Tag.LOST, Tag.ELECTED} for entry in log.between(woke_ns, left.at_ns + NS))
             if is_voter and has_lost and not known.overlap(log.name, began_ns, woke_ns):
                 text = f"{log.name} logged nothing, and noticed only afterwards that the cluster had lost its leader."
                 others = [other.left for other in transition.old.last_stays if other.left and other is not stay]
@@ -89,7 +89,7 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
     """Yield the pauses that a leader measured itself. It blames its disk, but a slow sync has its own line."""
     log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
     for entry in log.entries:
-        if entry.says is not Says.LATE_HEARTBEAT or entry.at_ns - until_ns < NS:
+        if entry.tag is not Tag.LATE_HEARTBEAT or entry.at_ns - until_ns < NS:
             continue
         late_ns = heartbeat_pause_ns(entry)
         since_ns = entry.at_ns - late_ns
@@ -97,11 +97,11 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
             continue
         stay = timeline.stay_at(since_ns + DELAY_NS)
         has_led = stay is None or (stay.leader == stay.member and stay.until_ns > entry.at_ns - NS)
-        has_synced = any(line_entry.says is Says.SLOW_SYNC for line_entry in log.between(since_ns, entry.at_ns + NS))
+        has_synced = any(line_entry.tag is Tag.SLOW_SYNC for line_entry in log.between(since_ns, entry.at_ns + NS))
         # Several syncs of less than a second each can take as long, and are not logged.
         is_probable = late_ns < 3 * NS
         earlier = log.between(since_ns - 5 * NS, since_ns + DELAY_NS)
-        is_just_slow = is_probable and any(entry.says is Says.LATE_HEARTBEAT for entry in earlier)
+        is_just_slow = is_probable and any(entry.tag is Tag.LATE_HEARTBEAT for entry in earlier)
         if not has_led or has_synced or is_just_slow or not log.covers(since_ns, entry.at_ns):
             continue
         until_ns, pause = entry.at_ns, duration_text(late_ns)
@@ -250,7 +250,7 @@ def _arrivals(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> l
         entry
         for timeline in past.timelines.values()
         for entry in timeline.log.between(since_ns - DELAY_NS, until_ns)
-        if entry.says is Says.REFUSED and entry.peer == member
+        if entry.tag is Tag.REFUSED and entry.peer == member
         if (stay := timeline.stay_at(entry.at_ns)) and stay.until_ns >= entry.at_ns + kept_ns
     ]
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
 from helios_desktop.etcd.logs.history import LoggedOutage
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
 from helios_desktop.etcd.logs.timeline.identities import Span, merge_spans
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
@@ -134,7 +134,7 @@ def _has_voters(past: ClusterPast, new: LoggedLeadership) -> bool:
     if any(stay.member != new.leader for stay in new.stays):
         return True
     entries = past.timelines[new.leader].log.between(new.since_ns - NS, new.since_ns)
-    return any(entry.says is Says.GOT_VOTE and entry.peer != new.leader for entry in entries)
+    return any(entry.tag is Tag.GOT_VOTE and entry.peer != new.leader for entry in entries)
 
 
 def _is_contested(old: LoggedLeadership, new: LoggedLeadership) -> bool:
@@ -148,7 +148,7 @@ def _is_contested(old: LoggedLeadership, new: LoggedLeadership) -> bool:
 
 def has_timed_out(stay: Stay) -> bool:
     """Return whether an election timeout ended the stay."""
-    return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
+    return stay.left is not None and stay.left.tag in {Tag.PRE_CANDIDATE, Tag.CANDIDATE, Tag.STEPPED_DOWN}
 
 
 def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -> LineEntry | None:
@@ -158,7 +158,7 @@ def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -
     for stay in old.last_stays:
         entry = stay.handover
         if entry is not None and entry.at_ns >= recent_ns:
-            heir = stay.member if entry.says is Says.TAKES_OVER else entry.peer
+            heir = stay.member if entry.tag is Tag.TAKES_OVER else entry.peer
             if heir == new.leader:
                 return entry
     return None
@@ -169,7 +169,7 @@ def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
     low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
     log = past.timelines[stay.member].log
     for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
-        if entry.says in {Says.REFUSED, Says.PRE_VOTE} and entry.peer == stay.leader:
+        if entry.tag in {Tag.REFUSED, Tag.PRE_VOTE} and entry.peer == stay.leader:
             # Its leader already campaigns, so it was late to notice. The timers of a frozen member do not run.
             low_ns = min(low_ns, log.last_written_ns(entry.at_ns))
     low_ns = max(low_ns, stay.since_ns - (0 if stay.is_begin_seen else 2 * past.timers(stay.member).longest_ns))
@@ -190,12 +190,12 @@ def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Itera
         return
     log, at_ns = past.timelines[old.leader].log, own.left.at_ns
     for entry in log.between(at_ns - NS, at_ns + NS):
-        if entry.says is Says.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
+        if entry.tag is Tag.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
             yield pause_began(past, old.leader, entry.at_ns - pause_ns)
     if at_ns > end_ns + DELAY_NS:
         return
     low_ns, high_ns = contact_ended(past, own, own.left)
-    if own.left.says is Says.STEPPED_DOWN:
+    if own.left.tag is Tag.STEPPED_DOWN:
         yield low_ns, high_ns
     elif is_deposed(own):
         yield at_ns - DELAY_NS - log.slack_ns, at_ns + log.slack_ns

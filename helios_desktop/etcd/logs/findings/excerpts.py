@@ -10,7 +10,7 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.contacts import STARTING_CAMPAIGNS
 from helios_desktop.etcd.logs.history import LoggedFault
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
 from helios_desktop.etcd.logs.timeline.members import NEVER, PROBE_NS, Timeline
 
@@ -73,7 +73,7 @@ def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
     for leadership in past.leaderships[:1]:
         stay = leadership.stays[0]
         entries = past.timelines[stay.member].log.between(stay.run.since_ns, stay.since_ns)
-        lost = next((entry for entry in entries if entry.says is Says.LOST), None)
+        lost = next((entry for entry in entries if entry.tag is Tag.LOST), None)
         if lost is not None and lost.peer != leadership.leader:
             old, new = past.name(lost.peer), past.name(leadership.leader)
             text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
@@ -84,7 +84,7 @@ def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
 def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
     """Yield the members that ended because of a removal which no log shows."""
     logs = [timeline.log for timeline in past.timelines.values()]
-    shown = {entry.peer for log in logs for entry in log.entries if entry.says is Says.REMOVED}
+    shown = {entry.peer for log in logs for entry in log.entries if entry.tag is Tag.REMOVED}
     for member, timeline in past.timelines.items():
         end, name = timeline.runs[-1].end if timeline.runs else None, timeline.log.name
         is_removed = end is not None and end.line.msg.startswith("data-dir") and member not in shown

@@ -10,7 +10,7 @@ from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.identities import Span
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
 from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
@@ -188,7 +188,7 @@ class Stops:
             at_ns = run.end.at_ns
             endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
             ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
-            ending = ProcessEnd.CRASHED if run.end.says is Says.CRASH else ending
+            ending = ProcessEnd.CRASHED if run.end.tag is Tag.CRASH else ending
             latest_ns = min(run.last.at_ns + DELAY_NS, NEVER if restart is None else max(at_ns, restart.first.at_ns))
             return Downtime(member, ending, (at_ns - slack_ns, latest_ns), at_ns, NEVER, [run.end], run)
         if restart is None:
@@ -227,7 +227,7 @@ class Stops:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         leadership, timers = self._past.leadership_of(stay), self._past.timers(stay.member)
         left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
-        stepped_down = [entry for entry in left if entry.says is Says.STEPPED_DOWN]
+        stepped_down = [entry for entry in left if entry.tag is Tag.STEPPED_DOWN]
         # One follower alone can have lost a leader that still led the others.
         if (
             stay.member != stay.leader

@@ -57,7 +57,7 @@ class MemberLines:
         self.lines = lines
         self.end_ns = end_ns
 
-    def saying(self, *messages: str) -> list[LogLine]:
+    def beginning_with(self, *messages: str) -> list[LogLine]:
         """Return the lines that begin with one of these messages."""
         return [line for line in self.lines if line.msg.startswith(messages)]
 
@@ -159,7 +159,7 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
 
 
 def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
-    for burst in _in_bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
+    for burst in _in_bursts(member.beginning_with("slow fdatasync"), 3 * _PAUSE_NS):
         worst, count = max(burst, key=_time_taken_ns), sum(line.count for line in burst)
         took_ns, began_ns = _time_taken_ns(worst), _start_of_ns(worst)
         took, value = duration_text(took_ns), took_ns / 1e6
@@ -176,7 +176,7 @@ def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[Logge
 
 
 def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
-    lines = member.saying("defragmenting", "finished defragmenting", "failed to defragment", STARTING)
+    lines = member.beginning_with("defragmenting", "finished defragmenting", "failed to defragment", STARTING)
     for line, following in pairwise([*lines, None]):
         if line is not None and line.msg == "defragmenting":
             text = f"{member.name} serves no clients until its defragmentation is finished."
@@ -199,7 +199,7 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
         return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
 
-    large = [line for line in member.saying("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
+    large = [line for line in member.beginning_with("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
     for burst in _in_bursts(large, 3 * _PAUSE_NS):
         if all(
             total(_lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst
@@ -220,7 +220,7 @@ def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
     for burst in _in_bursts(failed, _MINUTE_NS):
         text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
         yield member.fault("open_files", burst, text, detail="limit reached")
-    counts = member.saying("80% of file descriptors")
+    counts = member.beginning_with("80% of file descriptors")
     full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - _RESERVED_FILES]
     for burst in _in_bursts(full, _FILES_PERIOD_NS):
         used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
@@ -229,7 +229,9 @@ def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
 
 
 def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
-    lines = [line for line in member.saying("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))]
+    lines = [
+        line for line in member.beginning_with("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))
+    ]
     for burst in _in_bursts(lines, _RETRY_NS):
         detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
         text = f"{member.name} rejects connections from {detail}, because their certificate has expired."

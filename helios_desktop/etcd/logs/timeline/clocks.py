@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.etcd.logs.timeline.entries import Says
+from helios_desktop.etcd.logs.timeline.entries import Tag
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, MemberLog
 
 _Delays = dict[tuple[str, str], list[int]]
@@ -21,7 +21,7 @@ _PROMPT_NS: Final = NS // 10
 """A member that works handles a message within this time."""
 _ZONE_NS: Final = 900 * NS
 """All time zones differ by multiples of this."""
-_CAUSES: Final = {Says.VOTE: Says.CANDIDATE, Says.ELECTED: Says.LEADER, Says.GOT_VOTE: Says.VOTE}
+_CAUSES: Final = {Tag.VOTE: Tag.CANDIDATE, Tag.ELECTED: Tag.LEADER, Tag.GOT_VOTE: Tag.VOTE}
 
 
 def correct_clocks(cluster: ClusterLogs) -> None:
@@ -53,29 +53,29 @@ def correct_clocks(cluster: ClusterLogs) -> None:
 
 def _has_whole_seconds(log: MemberLog) -> bool:
     """Return whether the times of the member's elections are rounded down, as in the text format of etcd 3.4."""
-    times = [entry.at_ns for entry in log.entries if entry.says in {Says.ELECTED, Says.LOST}]
+    times = [entry.at_ns for entry in log.entries if entry.tag in {Tag.ELECTED, Tag.LOST}]
     return 4 * sum(at_ns % NS == 0 for at_ns in times) > len(times)
 
 
 def _first_lead(log: MemberLog) -> float:
-    return next((entry.term for entry in log.entries if entry.says is Says.LEADER), float("inf"))
+    return next((entry.term for entry in log.entries if entry.tag is Tag.LEADER), float("inf"))
 
 
 def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
-    times: dict[tuple[Says, str, str, int], int] = {}
+    times: dict[tuple[Tag, str, str, int], int] = {}
     reused = 0
     for log in cluster.logs.values():
         highest = 0
         for entry in log.entries:
-            if entry.says in _CAUSES or entry.says in {Says.CANDIDATE, Says.LEADER}:
-                times.setdefault((entry.says, log.member_id, entry.peer, entry.term), entry.at_ns)
+            if entry.tag in _CAUSES or entry.tag in {Tag.CANDIDATE, Tag.LEADER}:
+                times.setdefault((entry.tag, log.member_id, entry.peer, entry.term), entry.at_ns)
                 highest = max(highest, entry.term)
-            elif entry.says is Says.RAFT_START and 0 < entry.term < highest:
+            elif entry.tag is Tag.RAFT_START and 0 < entry.term < highest:
                 reused = max(reused, highest)  # after a restore, these terms can have two elections
     delays: _Delays = defaultdict(list)
-    for (says, receiver, sender, term), at_ns in times.items():
-        if says in _CAUSES and sender != receiver and term > reused:
-            sent_ns = times.get((_CAUSES[says], sender, receiver if says is Says.GOT_VOTE else "", term))
+    for (tag, receiver, sender, term), at_ns in times.items():
+        if tag in _CAUSES and sender != receiver and term > reused:
+            sent_ns = times.get((_CAUSES[tag], sender, receiver if tag is Tag.GOT_VOTE else "", term))
             if sent_ns is not None:
                 delays[sender, receiver].append(at_ns - sent_ns + NS * (receiver in coarse))
     return delays

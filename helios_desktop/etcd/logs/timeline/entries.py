@@ -9,7 +9,7 @@ from helios_desktop.etcd.logs.parse.line import LogLine
 from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS, duration_ns
 
 
-class Says(Enum):
+class Tag(Enum):
     """What a line says. `peer` and `term` are those of `LineEntry`."""
 
     OTHER = auto()
@@ -52,32 +52,32 @@ class LineEntry:
 
     at_ns: int
     line: LogLine
-    says: Says
+    tag: Tag
     own: str = ""
     peer: str = ""
     term: int = 0
 
 
 _MESSAGES: Final = {
-    "starting an etcd server": Says.START,
-    "forcing restart member": Says.FORCED,
-    "published local member to cluster through raft": Says.PUBLISHED,
-    "received signal; shutting down": Says.SHUTDOWN,
-    "closing etcd server": Says.SHUTDOWN,
-    "data-dir used by this member must be removed": Says.SHUTDOWN,
-    "slow fdatasync": Says.SLOW_SYNC,
+    "starting an etcd server": Tag.START,
+    "forcing restart member": Tag.FORCED,
+    "published local member to cluster through raft": Tag.PUBLISHED,
+    "received signal; shutting down": Tag.SHUTDOWN,
+    "closing etcd server": Tag.SHUTDOWN,
+    "data-dir used by this member must be removed": Tag.SHUTDOWN,
+    "slow fdatasync": Tag.SLOW_SYNC,
     "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk": (
-        Says.LATE_HEARTBEAT
+        Tag.LATE_HEARTBEAT
     ),
-    "peer became active": Says.PEER_UP,
-    "established TCP streaming connection with remote peer": Says.PEER_UP,
-    "peer became inactive (message send to peer failed)": Says.PEER_DOWN,
-    "lost TCP streaming connection with remote peer": Says.PEER_DOWN,
-    "prober detected unhealthy status": Says.PROBE_FAILED,
-    "failed to reach the peer URL": Says.PROBE_FAILED,
-    "added member": Says.ADDED,
-    "promote member": Says.PROMOTED,
-    "removed member": Says.REMOVED,
+    "peer became active": Tag.PEER_UP,
+    "established TCP streaming connection with remote peer": Tag.PEER_UP,
+    "peer became inactive (message send to peer failed)": Tag.PEER_DOWN,
+    "lost TCP streaming connection with remote peer": Tag.PEER_DOWN,
+    "prober detected unhealthy status": Tag.PROBE_FAILED,
+    "failed to reach the peer URL": Tag.PROBE_FAILED,
+    "added member": Tag.ADDED,
+    "promote member": Tag.PROMOTED,
+    "removed member": Tag.REMOVED,
 }
 _PEER_FIELDS: Final = (
     *("peer-id", "remote-peer-id", "remote-member-id", "to"),
@@ -90,26 +90,26 @@ _TERM: Final = r"(?P<term>\d{1,19})"
 _LOG: Final = r"\[logterm: [^\]]*\]"
 _OWN: Final = re.compile(rf"(?:raft\.node: |newRaft )?({_ID}) ")
 _PATTERNS: Final = tuple(
-    (re.compile(pattern), says)
-    for pattern, says in (
-        (f"became follower at term {_TERM}", Says.FOLLOWER),
-        (f"became pre-candidate at term {_TERM}", Says.PRE_CANDIDATE),
-        (f"became candidate at term {_TERM}", Says.CANDIDATE),
-        (f"became leader at term {_TERM}", Says.LEADER),
-        (f"(?:elected leader|changed leader from {_ID} to) {_PEER} at term {_TERM}", Says.ELECTED),
-        (f"lost leader {_PEER} at term {_TERM}", Says.LOST),
-        (f"{_LOG} cast MsgVote for {_PEER} {_LOG} at term {_TERM}", Says.VOTE),
-        (f"{_LOG} cast MsgPreVote for {_PEER} {_LOG} at term {_TERM}", Says.PRE_VOTE),
-        (rf"{_LOG} (?:rejected|ignored) Msg\w+ from {_PEER} {_LOG} at term {_TERM}", Says.REFUSED),
-        (rf"{_LOG} sent Msg\w+ request to {_PEER} at term {_TERM}", Says.ASKED),
-        (f"received MsgVoteResp from {_PEER} at term {_TERM}", Says.GOT_VOTE),
-        (rf"received Msg\w+ (?:rejection )?from {_PEER} at term {_TERM}", Says.GOT_RESPONSE),
-        (rf"\[term: {_TERM}\] received a \w+ message with higher term from {_PEER}", Says.HIGHER_TERM),
-        (rf"\[term {_TERM}\] starts to transfer leadership to {_PEER}", Says.HANDS_OVER),
-        (rf"\[term {_TERM}\] received MsgTimeoutNow from {_PEER}", Says.TAKES_OVER),
-        ("stepped down to follower", Says.STEPPED_DOWN),
-        ("switched to configuration", Says.CONFIG),
-        (rf"\[peers: \[[^\]]*\], term: {_TERM}", Says.RAFT_START),
+    (re.compile(pattern), tag)
+    for pattern, tag in (
+        (f"became follower at term {_TERM}", Tag.FOLLOWER),
+        (f"became pre-candidate at term {_TERM}", Tag.PRE_CANDIDATE),
+        (f"became candidate at term {_TERM}", Tag.CANDIDATE),
+        (f"became leader at term {_TERM}", Tag.LEADER),
+        (f"(?:elected leader|changed leader from {_ID} to) {_PEER} at term {_TERM}", Tag.ELECTED),
+        (f"lost leader {_PEER} at term {_TERM}", Tag.LOST),
+        (f"{_LOG} cast MsgVote for {_PEER} {_LOG} at term {_TERM}", Tag.VOTE),
+        (f"{_LOG} cast MsgPreVote for {_PEER} {_LOG} at term {_TERM}", Tag.PRE_VOTE),
+        (rf"{_LOG} (?:rejected|ignored) Msg\w+ from {_PEER} {_LOG} at term {_TERM}", Tag.REFUSED),
+        (rf"{_LOG} sent Msg\w+ request to {_PEER} at term {_TERM}", Tag.ASKED),
+        (f"received MsgVoteResp from {_PEER} at term {_TERM}", Tag.GOT_VOTE),
+        (rf"received Msg\w+ (?:rejection )?from {_PEER} at term {_TERM}", Tag.GOT_RESPONSE),
+        (rf"\[term: {_TERM}\] received a \w+ message with higher term from {_PEER}", Tag.HIGHER_TERM),
+        (rf"\[term {_TERM}\] starts to transfer leadership to {_PEER}", Tag.HANDS_OVER),
+        (rf"\[term {_TERM}\] received MsgTimeoutNow from {_PEER}", Tag.TAKES_OVER),
+        ("stepped down to follower", Tag.STEPPED_DOWN),
+        ("switched to configuration", Tag.CONFIG),
+        (rf"\[peers: \[[^\]]*\], term: {_TERM}", Tag.RAFT_START),
     )
 )
 _IS_ID: Final = re.compile(_ID)
@@ -124,14 +124,14 @@ def as_id(value: object) -> str:
 def read_entry(line: LogLine) -> LineEntry:
     """Return what the line says."""
     if own := _OWN.match(line.msg):
-        for pattern, says in _PATTERNS:
+        for pattern, tag in _PATTERNS:
             if found := pattern.match(line.msg, own.end()):
                 groups = found.groupdict()
                 peer, term = groups.get("peer", "").lstrip("0"), int(groups.get("term", 0))
-                return LineEntry(line.at_ns, line, says, own[1].lstrip("0"), peer, term)
-    says = Says.CRASH if line.level in FATAL_LEVELS else _MESSAGES.get(line.msg, Says.OTHER)
+                return LineEntry(line.at_ns, line, tag, own[1].lstrip("0"), peer, term)
+    tag = Tag.CRASH if line.level in FATAL_LEVELS else _MESSAGES.get(line.msg, Tag.OTHER)
     peer = next((as_id(line.fields[name]) for name in _PEER_FIELDS if name in line.fields), "")
-    return LineEntry(line.at_ns, line, says, as_id(line.fields.get("local-member-id")), peer)
+    return LineEntry(line.at_ns, line, tag, as_id(line.fields.get("local-member-id")), peer)
 
 
 def heartbeat_pause_ns(entry: LineEntry) -> int:

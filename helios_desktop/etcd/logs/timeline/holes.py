@@ -4,14 +4,14 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 
 _SHUTDOWN_NS: Final = 30 * NS
 """A shutdown waits for clients and for a transfer, but each for less than this."""
 _STEPS: Final = {
-    **dict.fromkeys((Says.PRE_CANDIDATE, Says.LEADER, Says.ELECTED, Says.LOST, Says.HIGHER_TERM, Says.HANDS_OVER), 0),
-    Says.TAKES_OVER: 0,
-    Says.CANDIDATE: 1,
+    **dict.fromkeys((Tag.PRE_CANDIDATE, Tag.LEADER, Tag.ELECTED, Tag.LOST, Tag.HIGHER_TERM, Tag.HANDS_OVER), 0),
+    Tag.TAKES_OVER: 0,
+    Tag.CANDIDATE: 1,
 }
 """How far the term in a line can be ahead of the last one that the member has logged."""
 
@@ -20,10 +20,10 @@ def find_holes(entries: Sequence[LineEntry]) -> Iterator[tuple[int, int]]:
     """Yield the times of the lines before and after each hole, in order. Not every hole leaves a trace."""
     process, first = _Process(), 0
     # After `grep leader`, the terms rise without these lines.
-    has_terms = any(entry.says is Says.FOLLOWER for entry in entries)
+    has_terms = any(entry.tag is Tag.FOLLOWER for entry in entries)
     for index, entry in enumerate(entries):
-        is_thinned = entry.line.count > 1 and entry.says in {Says.FOLLOWER, Says.ELECTED, Says.LOST}
-        if entry.says is Says.START or is_thinned:
+        is_thinned = entry.line.count > 1 and entry.tag in {Tag.FOLLOWER, Tag.ELECTED, Tag.LOST}
+        if entry.tag is Tag.START or is_thinned:
             process, first = _Process(), index
         elif process.rules_out(entry) or (has_terms and process.skips_term(entry)):
             pauses = [(entries[at].at_ns, entries[at + 1].at_ns) for at in range(first, index)]
@@ -44,34 +44,34 @@ class _Process:
         self._gone_ns: int | None = None
 
     def skips_term(self, entry: LineEntry) -> bool:
-        return entry.says in _STEPS and 0 < self._term < entry.term - _STEPS[entry.says]
+        return entry.tag in _STEPS and 0 < self._term < entry.term - _STEPS[entry.tag]
 
     def rules_out(self, entry: LineEntry) -> bool:
-        says, line = entry.says, entry.line
-        if says is Says.RAFT_START:
+        tag, line = entry.tag, entry.line
+        if tag is Tag.RAFT_START:
             return self._has_run
         if self._gone_ns is not None and entry.at_ns > self._gone_ns:
             # systemd, and a start that fails early, write without a start line.
             return line.level in {"info", "warn"} and not line.msg.startswith(("server has ", "failed to start"))
-        if says is Says.PUBLISHED:
+        if tag is Tag.PUBLISHED:
             return self._is_published
-        if says is Says.LOST:
+        if tag is Tag.LOST:
             return self._leader not in {None, entry.peer}
-        return says is Says.ELECTED and bool(self._leader) and " elected " in line.msg
+        return tag is Tag.ELECTED and bool(self._leader) and " elected " in line.msg
 
     def apply(self, entry: LineEntry) -> bool:
         """Return whether the line confirms the state, so that no hole is before it."""
-        says = entry.says
-        self._has_run |= says in {Says.RAFT_START, Says.ELECTED, Says.LOST, Says.PUBLISHED, Says.SHUTDOWN}
-        self._is_published |= says is Says.PUBLISHED
-        if says is Says.CRASH or entry.line.msg == "closed etcd server":
+        tag = entry.tag
+        self._has_run |= tag in {Tag.RAFT_START, Tag.ELECTED, Tag.LOST, Tag.PUBLISHED, Tag.SHUTDOWN}
+        self._is_published |= tag is Tag.PUBLISHED
+        if tag is Tag.CRASH or entry.line.msg == "closed etcd server":
             self._gone_ns = entry.at_ns + NS
-        elif says is Says.SHUTDOWN:
+        elif tag is Tag.SHUTDOWN:
             self._gone_ns = entry.at_ns + _SHUTDOWN_NS
-        elif says in {Says.ELECTED, Says.LOST, Says.RAFT_START}:
-            self._term, self._leader = entry.term, entry.peer if says is Says.ELECTED else ""
+        elif tag in {Tag.ELECTED, Tag.LOST, Tag.RAFT_START}:
+            self._term, self._leader = entry.term, entry.peer if tag is Tag.ELECTED else ""
         else:
-            if says in {Says.FOLLOWER, Says.CANDIDATE}:
+            if tag in {Tag.FOLLOWER, Tag.CANDIDATE}:
                 self._term = entry.term if entry.line.count == 1 else 0
             return False
         return True

@@ -10,7 +10,7 @@ from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, Says, as_id, read_config, read_entry
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
 
 Span = tuple[int, int]
@@ -139,7 +139,7 @@ def _split(file: LogFile) -> list[_Part]:
         if entry.at_ns < latest_ns - _DISORDER_NS:
             parts.append(_Part(file))
             latest_ns, writers = 0, set()
-        elif entry.says is Says.START:
+        elif entry.tag is Tag.START:
             parts.append(_Part(file, follows=part))
         elif entry.own and part.member_id and entry.own != part.member_id:
             parts.append(_Part(file))
@@ -158,9 +158,9 @@ def _add(part: _Part, entry: LineEntry) -> None:
     part.member_id = part.member_id or entry.own
     fields = entry.line.fields
     part.cluster_id = part.cluster_id or as_id(fields.get("cluster-id") or fields.get("local-member-cluster-id"))
-    if entry.says is Says.START:
+    if entry.tag is Tag.START:
         part.name = str(fields.get("name", ""))
-    elif entry.says is Says.PUBLISHED and (found := _PUBLISHED_NAME.search(str(fields.get("local-member-attributes")))):
+    elif entry.tag is Tag.PUBLISHED and (found := _PUBLISHED_NAME.search(str(fields.get("local-member-attributes")))):
         part.name = found[1]
 
 
@@ -232,7 +232,7 @@ def _mentioned(entries: Iterable[LineEntry]) -> set[str]:
     ids = set[str]()
     for entry in entries:
         ids.add(entry.peer)
-        if entry.says is Says.CONFIG:
+        if entry.tag is Tag.CONFIG:
             ids |= read_config(entry.line).members
     return ids - {""}
 
@@ -251,7 +251,7 @@ def _by_cluster(parts: list[_Part]) -> dict[str, list[_Part]]:
             homes.update({("", other): cluster_id for other in _mentioned(part.entries)})
             homes.update({(origin, part.member_id): cluster_id for origin in ("own", *_Part(part.file).origins)})
     largest = max(clusters, key=lambda key: sum(len(part.entries) for part in clusters[key]), default="")
-    is_listed = any(entry.says is Says.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
+    is_listed = any(entry.tag is Tag.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
     for part in parts:
         if not part.cluster_id:
             peers = sorted(_mentioned(part.entries))
@@ -289,7 +289,7 @@ def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
     spans = {part: part.span for part in parts}
     # Between two processes in one file, the log is there although nothing was written.
     restarts = [(spans[part.follows][0], span[1]) for part, span in spans.items() if part.follows in spans]
-    starts_ns = [entry.at_ns for entry in entries if entry.says is Says.START]
+    starts_ns = [entry.at_ns for entry in entries if entry.tag is Tag.START]
     covered = merge_spans([*spans.values(), *(span for span in restarts if span[0] <= span[1])], _ROTATION_NS)
     between = [
         (before[1], after[0])
@@ -327,10 +327,10 @@ def _listed_names(entries: list[LineEntry]) -> dict[str, str]:
     ids: dict[str, str] = {}
     for entry in entries:
         fields = entry.line.fields
-        if entry.says is Says.START:
+        if entry.tag is Tag.START:
             pairs = (pair.partition("=") for pair in str(fields.get("initial-cluster", "")).split(","))
             names.update({url: name for name, _equals, url in pairs})
-        elif entry.says in {Says.OTHER, Says.ADDED}:
+        elif entry.tag in {Tag.OTHER, Tag.ADDED}:
             for id_field, urls_field in _PEER_URLS:
                 if urls_field in fields and (url := _URL.search(str(fields[urls_field]))):
                     ids[as_id(fields.get(id_field))] = url[0]
@@ -340,7 +340,7 @@ def _listed_names(entries: list[LineEntry]) -> dict[str, str]:
 def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[LineEntry]) -> dict[str, str]:
     """Add the id to names that several members had at the same time."""
     shared = set[str]()
-    configs = {read_config(entry.line).members for entry in entries if entry.says is Says.CONFIG}
+    configs = {read_config(entry.line).members for entry in entries if entry.tag is Tag.CONFIG}
     for members in configs:
         shared |= {name for name, count in Counter(names[member] for member in members).items() if count > 1}
     ordered = sorted(logs.values(), key=lambda log: (names[log.member_id], log.covered[0]))

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Says, as_id
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, as_id
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, Span, merge_spans
 from helios_desktop.etcd.logs.timeline.members import NEVER, Run, Stay, Timeline, Timers, read_timeline
 
@@ -23,7 +23,7 @@ DELAY_NS: Final = NS // 4
 NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
 
 _SIGNS_OF_LIFE: Final = frozenset(
-    {Says.PEER_UP, Says.GOT_VOTE, Says.GOT_RESPONSE, Says.HIGHER_TERM, Says.REFUSED, Says.PRE_VOTE, Says.ELECTED}
+    {Tag.PEER_UP, Tag.GOT_VOTE, Tag.GOT_RESPONSE, Tag.HIGHER_TERM, Tag.REFUSED, Tag.PRE_VOTE, Tag.ELECTED}
 )
 
 
@@ -80,7 +80,7 @@ class ClusterPast:
         self._life: dict[str, list[int]] = defaultdict(list)
         for member, log in cluster.logs.items():
             for entry in log.entries:
-                if entry.says in _SIGNS_OF_LIFE and entry.peer != member:
+                if entry.tag in _SIGNS_OF_LIFE and entry.peer != member:
                     self._life[entry.peer].append(entry.at_ns)
         for times in self._life.values():
             times.sort()
@@ -131,14 +131,14 @@ class ClusterPast:
         """Return the member list before the first one that a log has."""
         entries = [entry for timeline in self.timelines.values() for entry in timeline.log.entries]
         if not self._all_configs:
-            gone = {entry.peer for entry in entries if entry.says is Says.REMOVED}
+            gone = {entry.peer for entry in entries if entry.tag is Tag.REMOVED}
             return MemberIds(frozenset(filter(as_id, self.names)) - gone)
         first_ns, first = self._all_configs[0]
         runs = [run for timeline in self.timelines.values() for run in timeline.runs]
         edits = [edit for run in runs for edit in run.edits if edit.at_ns <= first_ns + DELAY_NS]
-        added = {edit.peer for edit in edits if edit.says is Says.ADDED}
-        earlier = {edit.peer for edit in edits if edit.says is Says.REMOVED}
-        earlier |= {entry.peer for entry in entries if entry.says in {Says.ASKED, Says.LOST} and entry.at_ns < first_ns}
+        added = {edit.peer for edit in edits if edit.tag is Tag.ADDED}
+        earlier = {edit.peer for edit in edits if edit.tag is Tag.REMOVED}
+        earlier |= {entry.peer for entry in entries if entry.tag in {Tag.ASKED, Tag.LOST} and entry.at_ns < first_ns}
         return MemberIds((first.voters | earlier) - added, first.learners - added)
 
     def _leaderships(self) -> list[LoggedLeadership]:
@@ -163,9 +163,9 @@ class ClusterPast:
         return index < len(stays) and stays[index].ballot is not None and stays[index].term <= before.term
 
     def _elected(self, leadership: LoggedLeadership) -> Span | None:
-        for stay in sorted(leadership.stays, key=lambda stay: stay.first.says is not Says.LEADER):
+        for stay in sorted(leadership.stays, key=lambda stay: stay.first.tag is not Tag.LEADER):
             slack_ns = self.timelines[stay.member].log.slack_ns
-            if stay.first.says is Says.LEADER:
+            if stay.first.tag is Tag.LEADER:
                 return stay.since_ns - slack_ns, stay.since_ns + slack_ns
             if stay.ballot is not None and not self._may_be_late(stay):
                 return stay.ballot.at_ns - DELAY_NS - slack_ns, stay.since_ns + slack_ns
@@ -176,7 +176,7 @@ class ClusterPast:
         before = self.timelines[stay.member].stay_at(stay.since_ns - 1)
         if before is None or before.leader != stay.member or before.handover or before.left is None:
             return False
-        return before.left.says is Says.HIGHER_TERM and stay.since_ns - before.left.at_ns < DELAY_NS
+        return before.left.tag is Tag.HIGHER_TERM and stay.since_ns - before.left.at_ns < DELAY_NS
 
 
 class FaultTimes:

@@ -7,7 +7,7 @@ from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.parse.messages import duration_ns
-from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Says, read_config
+from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, read_config
 from helios_desktop.etcd.logs.timeline.identities import MemberLog
 
 NEVER: Final = 2**80
@@ -22,7 +22,7 @@ _MAX_TIMEOUT_NS: Final = 50 * NS
 _REPLAY_NS: Final = 2 * NS
 """Changes of the members so early in a log can be old ones, which a start replays."""
 _LEAVING: Final = frozenset(
-    {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.HIGHER_TERM, Says.STEPPED_DOWN, Says.TAKES_OVER, Says.LOST}
+    {Tag.PRE_CANDIDATE, Tag.CANDIDATE, Tag.HIGHER_TERM, Tag.STEPPED_DOWN, Tag.TAKES_OVER, Tag.LOST}
 )
 
 
@@ -140,8 +140,7 @@ class Timeline:
         return [
             entry
             for entry in self.log.between(since_ns, until_ns)
-            if entry.says in {Says.PRE_CANDIDATE, Says.CANDIDATE}
-            or entry.line.msg == "serving /health false; no leader"
+            if entry.tag in {Tag.PRE_CANDIDATE, Tag.CANDIDATE} or entry.line.msg == "serving /health false; no leader"
         ]
 
     def has_joined(self, at_ns: int) -> bool:
@@ -161,7 +160,7 @@ def read_timeline(log: MemberLog) -> Timeline:
     for first_ns, last_ns in log.covered:
         processes = _processes(list(log.between(first_ns, last_ns)))
         for entries, following in zip(processes, [*processes[1:], None], strict=False):
-            is_start = any(entry.says in {Says.START, Says.RAFT_START} for entry in entries)
+            is_start = any(entry.tag in {Tag.START, Tag.RAFT_START} for entry in entries)
             run = Run(entries[0], entries[0].at_ns if is_start else first_ns, is_start, entries[-1])
             written_ns = last_ns if following is None else log.last_written_ns(following[0].at_ns)
             run.last_ns = max(run.last.at_ns, written_ns)
@@ -178,10 +177,10 @@ def read_timeline(log: MemberLog) -> Timeline:
 def _failed_probes(entries: Sequence[LineEntry]) -> Iterator[LineEntry]:
     connected: dict[str, int] = {}
     for entry in entries:
-        if entry.says in {Says.PEER_UP, Says.ELECTED}:
+        if entry.tag in {Tag.PEER_UP, Tag.ELECTED}:
             connected[entry.peer] = entry.at_ns
         # The warning is about an earlier probe, so it can come when the peer is back.
-        elif entry.says is Says.PROBE_FAILED and entry.line.fields.get("error"):
+        elif entry.tag is Tag.PROBE_FAILED and entry.line.fields.get("error"):
             is_stale = entry.at_ns - connected.get(entry.peer, 0) <= PROBE_NS
             if entry.peer and not is_stale:
                 yield entry
@@ -190,9 +189,9 @@ def _failed_probes(entries: Sequence[LineEntry]) -> Iterator[LineEntry]:
 def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
     processes: list[list[LineEntry]] = []
     for entry in entries:
-        if entry.line.msg.startswith("server has ") and entry.says is Says.OTHER:
+        if entry.line.msg.startswith("server has ") and entry.tag is Tag.OTHER:
             continue  # the next process writes this before its start line
-        if not processes or entry.says is Says.START:
+        if not processes or entry.tag is Tag.START:
             processes.append([])
         processes[-1].append(entry)
     return processes
@@ -200,35 +199,35 @@ def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
 
 def _read_process(timeline: Timeline, run: Run, entries: Sequence[LineEntry]) -> None:
     for entry in entries:
-        if entry.says is Says.START:
+        if entry.tag is Tag.START:
             fields = entry.line.fields
             run.version = str(fields.get("etcd-version", ""))
             timeout_ns = duration_ns(fields.get("election-timeout"))
             heartbeat_ns = duration_ns(fields.get("heartbeat-interval"))
             if 0 < heartbeat_ns < timeout_ns <= _MAX_TIMEOUT_NS:
                 timeline.timers = Timers(timeout_ns, timeout_ns, heartbeat_ns)
-        elif entry.says is Says.RAFT_START:
+        elif entry.tag is Tag.RAFT_START:
             run.raft_start = entry
-        elif entry.says is Says.FORCED:
+        elif entry.tag is Tag.FORCED:
             run.forced = entry
-        elif entry.says is Says.CRASH or (entry.says is Says.SHUTDOWN and run.end is None):
+        elif entry.tag is Tag.CRASH or (entry.tag is Tag.SHUTDOWN and run.end is None):
             run.end = entry
 
 
 def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
-    published = next((entry for entry in entries if entry.says is Says.PUBLISHED), None)
+    published = next((entry for entry in entries if entry.tag is Tag.PUBLISHED), None)
     run.is_replaying = run.is_begin_seen and published is None
     replayed_ns = published.at_ns if published else NEVER if run.is_begin_seen else run.since_ns + _REPLAY_NS
     for entry in entries:
         is_replayed = entry.at_ns <= replayed_ns
-        if entry.says in {Says.ADDED, Says.PROMOTED, Says.REMOVED} and entry.peer and not is_replayed:
+        if entry.tag in {Tag.ADDED, Tag.PROMOTED, Tag.REMOVED} and entry.peer and not is_replayed:
             run.edits.append(entry)
-        elif entry.says is Says.CONFIG and (config := read_config(entry.line)).voters:
+        elif entry.tag is Tag.CONFIG and (config := read_config(entry.line)).voters:
             if not is_replayed:
                 # In etcd 3.5, the line about a promotion does not name the member.
                 before = run.changes[-1][1] if run.changes else run.config or config
                 run.edits += (
-                    replace(entry, says=Says.PROMOTED, peer=learner) for learner in before.learners & config.voters
+                    replace(entry, tag=Tag.PROMOTED, peer=learner) for learner in before.learners & config.voters
                 )
                 run.changes.append((entry, config))
             elif published is not None:
@@ -239,11 +238,11 @@ def _breaks(run: Run, entries: Sequence[LineEntry]) -> list[Break]:
     breaks: list[Break] = []
     current: dict[str, Break] = {}
     for entry in entries:
-        if entry.says is Says.SHUTDOWN:
+        if entry.tag is Tag.SHUTDOWN:
             break
-        if entry.says is Says.PEER_UP and entry.peer in current:
+        if entry.tag is Tag.PEER_UP and entry.peer in current:
             current.pop(entry.peer).until_ns = entry.at_ns
-        elif entry.says is Says.PEER_DOWN and entry.peer and "error" in entry.line.fields:
+        elif entry.tag is Tag.PEER_DOWN and entry.peer and "error" in entry.line.fields:
             if entry.peer not in current:
                 current[entry.peer] = Break(run, entry.peer, [])
                 breaks.append(current[entry.peer])
@@ -264,7 +263,7 @@ class _Follower:
 
     def read(self, entries: Sequence[LineEntry]) -> list[Stay]:
         for entry in entries:
-            if entry.own or entry.says is Says.LATE_HEARTBEAT:
+            if entry.own or entry.tag is Tag.LATE_HEARTBEAT:
                 if not self._is_known:
                     self._look_back(entry)
                 self._apply(entry)
@@ -273,44 +272,44 @@ class _Follower:
     def _look_back(self, entry: LineEntry) -> None:
         """Infer the state in which a log without a start begins. Any change since then would have been logged."""
         run, first = self._run, self._first_leaving
-        if first is None and entry.says in _LEAVING:
+        if first is None and entry.tag in _LEAVING:
             first = self._first_leaving = entry
-        leader = entry.peer if entry.says in {Says.LOST, Says.TAKES_OVER} else ""
-        if entry.says is Says.ELECTED and " from " in entry.line.msg:
+        leader = entry.peer if entry.tag in {Tag.LOST, Tag.TAKES_OVER} else ""
+        if entry.tag is Tag.ELECTED and " from " in entry.line.msg:
             leader = entry.line.msg.partition(" from ")[2].partition(" ")[0].lstrip("0")
-        elif first is None and entry.says is Says.HANDS_OVER:
+        elif first is None and entry.tag is Tag.HANDS_OVER:
             leader = self._own
         if not leader:
-            self._is_known = entry.says in {Says.ELECTED, Says.LEADER} or (
-                first is not None and entry.at_ns - first.at_ns > NS and entry.says in _LEAVING
+            self._is_known = entry.tag in {Tag.ELECTED, Tag.LEADER} or (
+                first is not None and entry.at_ns - first.at_ns > NS and entry.tag in _LEAVING
             )
             return
         self._is_known = True
         first = first or entry
-        term = first.term - (first.says is Says.CANDIDATE) if first.says is not Says.STEPPED_DOWN else entry.term
-        if first.says in {Says.LOST, Says.ELECTED} or first.at_ns - run.since_ns < NS // 100:
+        term = first.term - (first.tag is Tag.CANDIDATE) if first.tag is not Tag.STEPPED_DOWN else entry.term
+        if first.tag in {Tag.LOST, Tag.ELECTED} or first.at_ns - run.since_ns < NS // 100:
             return  # the log can begin between the lines of one change
         stay = Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False)
         self._stays.append(stay)
         run.states[:] = [(run.since_ns, entry, term, leader)]
-        if first.says is not Says.HANDS_OVER:
+        if first.tag is not Tag.HANDS_OVER:
             self._leave(first)
 
     def _apply(self, entry: LineEntry) -> None:
-        says, run = entry.says, self._run
-        if says in {Says.FOLLOWER, Says.PRE_CANDIDATE, Says.CANDIDATE, Says.LEADER, Says.ELECTED, Says.RAFT_START}:
+        tag, run = entry.tag, self._run
+        if tag in {Tag.FOLLOWER, Tag.PRE_CANDIDATE, Tag.CANDIDATE, Tag.LEADER, Tag.ELECTED, Tag.RAFT_START}:
             run.term = entry.term
-        if says in {Says.PRE_CANDIDATE, Says.PRE_VOTE}:
+        if tag in {Tag.PRE_CANDIDATE, Tag.PRE_VOTE}:
             self._pre_vote = entry
-        elif says in {Says.CANDIDATE, Says.VOTE}:
+        elif tag in {Tag.CANDIDATE, Tag.VOTE}:
             self._ballot = entry
-        if says in _LEAVING:
+        if tag in _LEAVING:
             self._leave(entry)
-        if says in {Says.LEADER, Says.ELECTED}:
+        if tag in {Tag.LEADER, Tag.ELECTED}:
             self._follow(entry, entry.peer or self._own)
-        elif says in {Says.RAFT_START, Says.LOST, Says.PRE_CANDIDATE, Says.CANDIDATE, Says.VOTE}:
+        elif tag in {Tag.RAFT_START, Tag.LOST, Tag.PRE_CANDIDATE, Tag.CANDIDATE, Tag.VOTE}:
             self._set(entry, run.term or entry.term, "")
-        if says in {Says.HANDS_OVER, Says.TAKES_OVER} and self._stays:
+        if tag in {Tag.HANDS_OVER, Tag.TAKES_OVER} and self._stays:
             self._stays[-1].handover = entry
 
     def _leave(self, entry: LineEntry) -> None:

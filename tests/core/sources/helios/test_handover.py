@@ -50,7 +50,7 @@ def test_new_socket_that_lags_repeats_nothing_and_loses_no_repetition() -> None:
     handover.add_new(message("pong", 1), 0)
     handover.add_old(message("error", 3, error="full"), 0)
     assert handover.switch(0) == []
-    assert not handover.is_news(uptime(2, 2), 0)
-    assert not handover.is_news(message("error", 3.001, error="full"), 0)
-    assert handover.is_news(message("error", 3.002, error="full"), 0)
-    assert handover.is_news(uptime(2, 60), 60 * NS)  # the gateway's clock was set back
+    assert not handover.is_new(uptime(2, 2), 0)
+    assert not handover.is_new(message("error", 3.001, error="full"), 0)
+    assert handover.is_new(message("error", 3.002, error="full"), 0)
+    assert handover.is_new(uptime(2, 60), 60 * NS)  # the gateway's clock was set back

@@ -17,7 +17,7 @@ def test_repr_of_credentials_contains_no_secret() -> None:
 @pytest.mark.parametrize("cause", [cause for cause in Cause if cause not in {Cause.NONE, Cause.TOO_MANY_LOGINS}])
 def test_every_cause_has_a_message_with_the_detail(cause: Cause) -> None:
     explanation = explain(cause, "node7:8443")
-    assert explanation.sentence.endswith("(node7:8443).")
+    assert explanation.summary.endswith("(node7:8443).")
     assert cause is Cause.ASKED or explanation.next_step.endswith(".")
 
 
@@ -58,12 +58,12 @@ def test_next_step_depends_on_the_diagnosis_and_not_on_the_detail() -> None:
     assert explain(Cause.TLS, "", "member", Diagnosis.SERVER_CERTIFICATE_EXPIRED).next_step == advice
     # So it is in a recording of 0.2.0, and a server can send any text.
     message = explain(Cause.TLS, "certificate has expired", "member")
-    assert message.sentence == "TLS connection failed (certificate has expired)."
+    assert message.summary == "TLS connection failed (certificate has expired)."
     assert message.next_step == explain(Cause.TLS, "", "member").next_step != advice
 
 
 def test_message_without_detail_has_no_brackets() -> None:
-    assert explain(Cause.REFUSED, "").sentence == "Connection refused: nothing is listening on that port."
+    assert explain(Cause.REFUSED, "").summary == "Connection refused: nothing is listening on that port."
 
 
 def test_message_without_cause_is_the_detail() -> None:

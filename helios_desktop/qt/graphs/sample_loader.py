@@ -11,8 +11,8 @@ from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.event_rows import JournalWorker, Priority
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.worker import JournalWorker, Priority
 
 _MAX_ZOOM: Final = 8
 """If the user zooms in further, the smaller range is read, which frees the memory of the rest."""
@@ -21,7 +21,7 @@ _PARTS: Final = 50
 _NO_END: Final = 2**62
 
 
-class History:
+class SampleLoader:
     """Loads periods from one recording on demand, and calls `changed` when they have arrived.
 
     Use it in the window's thread, and `close` it. If the file cannot be read, it stays empty; the timeline shows why.

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
@@ -30,7 +30,7 @@ from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.core.cluster.incidents.test_story import check_wording
+from tests.core.cluster.incidents.test_description import check_wording
 
 pytestmark = pytest.mark.slow(keep_every=5)
 
@@ -71,9 +71,9 @@ class Demo:
             self.cluster.catch_up(0.7)
             self._second += 1
 
-    def stories(self) -> list[IncidentStory]:
+    def stories(self) -> list[IncidentDescription]:
         """Return the stories as a recording would have them."""
-        return [incident_story(one, ClusterState(), UTC, self.state.now_ns) for one in self.incidents.values()]
+        return [describe_incident(one, ClusterState(), UTC, self.state.now_ns) for one in self.incidents.values()]
 
 
 class Case(NamedTuple):
@@ -121,15 +121,15 @@ def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, st
 def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_leader: bool) -> None:
     case = CASES[name]
     demo, node, since_ns = after_fault(case, is_leader=is_leader)
-    (story,) = demo.stories()
-    incident = story.incident
-    check_wording(story)
+    (description,) = demo.stories()
+    incident = description.incident
+    check_wording(description)
     assert (incident.cause, incident.nodes, incident.main.detail) == (case.cause, (node,), case.detail)
-    assert node in story.title
-    assert story.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
+    assert node in description.title
+    assert description.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
     # A member that returns from a partition with a higher term forces an election.
-    assert (story.impact.what == "Writes continued.") is not (is_leader or name == "partition"), story.text
-    assert (incident.writes_text == "Writes continued.") is (story.impact.what == "Writes continued.")
+    assert (description.impact.what == "Writes continued.") is not (is_leader or name == "partition"), description.text
+    assert (incident.writes_text == "Writes continued.") is (description.impact.what == "Writes continued.")
     assert demo.state.health.level is Health.HEALTHY
 
 
@@ -158,9 +158,9 @@ def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
     demo.run(10)
     (incident,) = demo.state.open_incidents
     assert demo.state.health.members["node2"].lost_text == "Stopped"
-    assert "firewall" not in incident_story(incident, demo.state, UTC).text
+    assert "firewall" not in describe_incident(incident, demo.state, UTC).text
     guess = replace(demo.state, open_incidents=(replace(incident, faults=(replace(incident.main, is_probable=True),)),))
-    assert "firewall" in incident_story(incident, guess, UTC).text
+    assert "firewall" in describe_incident(incident, guess, UTC).text
 
 
 def test_time_without_a_leader_lasts_until_a_stopped_member_is_started() -> None:

@@ -13,7 +13,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import RecordingOverview
-from helios_desktop.qt.history.history_text import critical_in_view
+from helios_desktop.qt.playback.history_text import critical_in_view
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext

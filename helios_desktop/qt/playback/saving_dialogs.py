@@ -11,7 +11,7 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
-from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
@@ -31,7 +31,7 @@ from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.history.history_painting import Range
+from helios_desktop.qt.playback.history_painting import Range
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
@@ -112,7 +112,7 @@ _WriteFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
 class SaveController:
     """Opens the dialogs.
 
-    say:     shows an error if there is nothing to save
+    show_error: shows an error if there is nothing to save
     saved:   is called with a new recording
     """
 
@@ -121,17 +121,17 @@ class SaveController:
         window: QWidget,
         tasks: Tasks,
         view: ViewContext,
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
         self._window = window
         self._tasks = tasks
         self._view = view
-        self._say = say
+        self._show_error = show_error
         self._saved = saved
 
     def save_recording(
-        self, selected: Range | None, view: Range | None, story: IncidentStory | None
+        self, selected: Range | None, view: Range | None, description: IncidentDescription | None
     ) -> SaveDialog | None:
         """Open the dialog for a recording; return None if nothing is recorded."""
         kind = FileKind(
@@ -139,10 +139,10 @@ class SaveController:
             "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
             RECORDING_SUFFIX,
         )
-        return self._open(kind, self._save, selected, view, story)
+        return self._open(kind, self._save, selected, view, description)
 
     def write_report(
-        self, selected: Range | None, view: Range | None, story: IncidentStory | None
+        self, selected: Range | None, view: Range | None, description: IncidentDescription | None
     ) -> SaveDialog | None:
         """Open the dialog for a report; return None if nothing is recorded."""
         kind = FileKind(
@@ -150,12 +150,12 @@ class SaveController:
             "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
             REPORT_SUFFIX,
         )
-        return self._open(kind, partial(_report, zone_of(self._view.times), story), selected, view, story)
+        return self._open(kind, partial(_report, zone_of(self._view.times), description), selected, view, description)
 
     async def _save(self, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
-        sentence = await _save(source, span, path, progress, is_cancelled)
+        message = await _save(source, span, path, progress, is_cancelled)
         self._saved(path)
-        return sentence
+        return message
 
     def _open(
         self,
@@ -163,17 +163,19 @@ class SaveController:
         write_from: _WriteFrom,
         selected: Range | None,
         view: Range | None,
-        story: IncidentStory | None,
+        description: IncidentDescription | None,
     ) -> SaveDialog | None:
         source = self._view.source
-        history = None if source is None else source.history
-        if source is None or history is None:
-            self._say("Nothing to save: nothing is recorded for this cluster.")
+        recording_path = None if source is None else source.recording_path
+        if source is None or recording_path is None:
+            self._show_error("Nothing to save: nothing is recorded for this cluster.")
             return None
         opened = self._view.replay if self._view.is_file else None
         end_ns = source.now_ns() if opened is None else opened.last_ns
-        choices = time_span_options(end_ns, selected, view, self._view.times, is_opened=opened is not None, story=story)
-        path, write = default_path(source, kind.suffix), partial(write_from, history)
+        choices = time_span_options(
+            end_ns, selected, view, self._view.times, is_opened=opened is not None, description=description
+        )
+        path, write = default_path(source, kind.suffix), partial(write_from, recording_path)
         dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.written.connect(self._view.file_written)
@@ -188,21 +190,21 @@ def time_span_options(
     style: TimeStyle,
     *,
     is_opened: bool = False,
-    story: IncidentStory | None = None,
+    description: IncidentDescription | None = None,
 ) -> tuple[TimeSpanOption, ...]:
     """Return the time ranges to offer: the selected one, the last minutes before `end_ns`, the visible one, all.
 
     is_opened: the source is an opened recording, which is already limited to what matters
-    story:     the incident that the window shows, which is offered first
+    description:     the incident that the window shows, which is offered first
     """
     style = clock_style(style)
     # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
-    is_chosen = selected is not None or story is not None
+    is_chosen = selected is not None or description is not None
     default_minutes = 0 if is_chosen or is_opened else 30
     found = []
-    if story is not None:
-        detail = _span_text(story.range_ns, style)
-        found.append(TimeSpanOption("Around this incident", story.range_ns, detail, is_default=selected is None))
+    if description is not None:
+        detail = _span_text(description.range_ns, style)
+        found.append(TimeSpanOption("Around this incident", description.range_ns, detail, is_default=selected is None))
     if selected is not None:
         found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):
@@ -243,7 +245,7 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
 
 async def _report(
     zone: tzinfo | None,
-    story: IncidentStory | None,
+    description: IncidentDescription | None,
     source: Path,
     span: Span,
     path: Path,
@@ -262,7 +264,7 @@ async def _report(
             is_cancelled=should_stop,
             since_ns=span[0],
             until_ns=span[1],
-            about=story.incident.key if story is not None and span == story.range_ns else None,
+            about=description.incident.key if description is not None and span == description.range_ns else None,
         )
 
     try:

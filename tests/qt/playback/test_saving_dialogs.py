@@ -19,7 +19,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
-from helios_desktop.qt.history.saving_dialogs import SaveDialog, time_span_options
+from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
@@ -78,7 +78,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
 
 @pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
-    strip = window.panels.history
+    strip = window.panels.history_bar
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
@@ -119,7 +119,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
             pass
         raise CancelledError
 
-    monkeypatch.setattr("helios_desktop.qt.history.saving_dialogs.save", slow_save)
+    monkeypatch.setattr("helios_desktop.qt.playback.saving_dialogs.save", slow_save)
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "x.helios"))
@@ -164,7 +164,7 @@ async def test_a_window_that_closes_ends_its_export_first(
 async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, until: Until) -> None:
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
-    dialog.path.setText(str(story.monitor.history))
+    dialog.path.setText(str(story.monitor.recording_path))
     assert dialog.message.text() == "This file already exists."
     dialog.start()
     answer(dialog, "Replace")
@@ -208,7 +208,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
     *_earlier, incident = (one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
     window.view.navigator.open_incident(incident)
-    await until(lambda: window.view.story is not None)
+    await until(lambda: window.view.description is not None)
     choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Around this incident"
@@ -216,8 +216,8 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     dialog.start()
     banner = window.panels.banner
     await until(banner.open_file.isVisible)
-    assert window.view.story is not None
-    assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text("utf-8")
+    assert window.view.description is not None
+    assert f"<h1>{window.view.description.title}" in (tmp_path / "report.html").read_text("utf-8")
     click(banner.open_file)
     assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")

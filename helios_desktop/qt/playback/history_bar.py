@@ -22,9 +22,9 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import RecordingOverview
-from helios_desktop.qt.history.history_painting import HistoryScene, Range, paint_history
-from helios_desktop.qt.history.history_text import describe_time
-from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
+from helios_desktop.qt.playback.history_painting import HistoryScene, Range, paint_history
+from helios_desktop.qt.playback.history_text import describe_time
+from helios_desktop.qt.playback.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
 from helios_desktop.qt.style.measures import HISTORY, MARGIN, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
@@ -80,7 +80,7 @@ class HistoryBar(QWidget):
 
     def _follow_source(self) -> None:
         source = self._view.source
-        path = None if source is None else source.history
+        path = None if source is None else source.recording_path
         if self._loaded is not None and self._loaded.request.path != path:
             self._loaded = self._zoom = self._range = self._range_from = None
             self._drawn = ()
@@ -91,7 +91,7 @@ class HistoryBar(QWidget):
     def _show_if_useful(self) -> None:
         source, overview, (since_ns, until_ns) = self._view.source, self.overview, self._graph_range()
         is_long = overview is not None and self._end_ns - overview.first_ns >= 2 * (until_ns - since_ns)
-        self.setVisible(source is not None and source.history is not None and (is_long or self._view.is_replay))
+        self.setVisible(source is not None and source.recording_path is not None and (is_long or self._view.is_replay))
 
     def reload(self) -> None:
         """Read the file again now, for example after a bookmark was added."""
@@ -163,7 +163,7 @@ class HistoryBar(QWidget):
     def refresh(self) -> None:
         """Draw what changed, and read the recording again if it is time."""
         source = self._view.source
-        if source is None or source.history is None:
+        if source is None or source.recording_path is None:
             return
         shown = self.shown_range
         if self._is_due(shown):
@@ -172,7 +172,7 @@ class HistoryBar(QWidget):
             # A replay moves in both directions.
             more_ns = (shown[1] - shown[0]) // 2 if self._view.is_replay else 0
             self._loaded_range = shown[0] - more_ns, shown[1] + more_ns
-            self._loader.load(OverviewRequest(source.history, self._loaded_range, state))
+            self._loader.load(OverviewRequest(source.recording_path, self._loaded_range, state))
         self._show_if_useful()
         shown, graphs = self.shown_range, self._graph_range()  # the file may have been read already
         positions: tuple[int, ...] = ()
@@ -203,7 +203,7 @@ class HistoryBar(QWidget):
 
     def _show_overview(self, loaded: OverviewResult) -> None:
         source = self._view.source
-        if source is not None and loaded.request.path == source.history:
+        if source is not None and loaded.request.path == source.recording_path:
             self._loaded, self._drawn = loaded, ()
             self.notes_read.emit()
             self.refresh()

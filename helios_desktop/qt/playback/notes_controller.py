@@ -12,18 +12,18 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
 
+from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError, unreadable
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import add_note, remove_note
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
+from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
@@ -105,7 +105,7 @@ class _LoadedNotes(NamedTuple):
 class NotesController:
     """Adds, changes and deletes bookmarks.
 
-    say:     shows an error
+    show_error: shows an error
     changed: called if the bookmarks in the file have changed
     go:      called with a bookmark that the user wants to see
     """
@@ -116,13 +116,13 @@ class NotesController:
         tasks: Tasks,
         view: ViewContext,
         *,
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
         changed: Callable[[], None],
         go: Callable[[Note], None],
     ) -> None:
         self._window = window
         self._tasks = tasks
-        self._say = say
+        self._show_error = show_error
         self._changed = changed
         self._view = view
         self._asking: object | None = None
@@ -136,7 +136,7 @@ class NotesController:
 
     @property
     def _path(self) -> Path | None:
-        return None if self._view.source is None else self._view.source.history
+        return None if self._view.source is None else self._view.source.recording_path
 
     def _follow_cluster(self) -> None:
         self.list.show_notes((), {})
@@ -153,7 +153,7 @@ class NotesController:
         """Open the list of bookmarks."""
         path = self._path
         if path is None:
-            self._say(_NOT_RECORDED)
+            self._show_error(_NOT_RECORDED)
             return
         bring_up(self.list)
         self._tasks.start(self._load(path))
@@ -167,7 +167,7 @@ class NotesController:
         try:
             await ask()
         except RecordingError as error:
-            self._say(str(error))
+            self._show_error(str(error))
         finally:
             if self._asking is asking:
                 self._asking = None
@@ -175,7 +175,7 @@ class NotesController:
     async def _bookmark(self, number: int | None, span: tuple[int, int | None] | None) -> None:
         source, path = self._view.source, self._path
         if source is None or path is None:
-            self._say(_NOT_RECORDED)
+            self._show_error(_NOT_RECORDED)
             return
         at_ns, until_ns = (source.now_ns(), None) if span is None else span
         summary_text = ""
@@ -207,21 +207,21 @@ class NotesController:
         path = self._path
         if path is None:
             return
-        recorder = self._recorder(path)
-        if recorder is not None:
-            recorder.remove_note(note.id)
+        monitor = self._monitor_of(path)
+        if monitor is not None:
+            monitor.remove_note(note.id)
         else:
             await in_thread(partial(remove_note, path, note.id))
         await self._wait_until_saved(path, lambda notes: all(other_note.id != note.id for other_note in notes))
 
     async def _save(self, path: Path, note: Note) -> None:
-        recorder = self._recorder(path)
-        if recorder is not None:
-            recorder.put_note(note)
+        monitor = self._monitor_of(path)
+        if monitor is not None:
+            monitor.put_note(note)
         else:
             await in_thread(partial(add_note, path, note))
         if not await self._wait_until_saved(path, lambda notes: note in notes):
-            self._say(f"Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.")
+            self._show_error(f"Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.")
 
     async def _ask(self, title: str, on: str, text: str, save: Callable[[str], Awaitable[None]]) -> None:
         """Ask for the text until it is saved or the user cancels, so that a failed write does not lose it."""
@@ -245,10 +245,10 @@ class NotesController:
             dialog.deleteLater()
             self._asking = None  # the next dialog may open while this note is written
 
-    def _recorder(self, path: Path) -> Monitor | None:
+    def _monitor_of(self, path: Path) -> Monitor | None:
         """Return the monitor that writes this file. Only it may add notes."""
         live = self._view.live
-        return live if live is not None and live.history == path else None
+        return live if live is not None and live.recording_path == path else None
 
     async def _find_event(self, source: ClusterSource, path: Path, number: int) -> tuple[int, str] | None:
         try:
@@ -272,7 +272,7 @@ class NotesController:
         try:
             self._show(path, await in_thread(partial(_read_notes, path)))
         except RecordingError as error:
-            self._say(str(error))
+            self._show_error(str(error))
 
     def _show(self, path: Path, loaded: _LoadedNotes) -> None:
         if self._path == path:

@@ -21,7 +21,7 @@ MAX_ROWS: Final = 500
 
 
 @dataclass(frozen=True)
-class Moment:
+class ViewState:
     """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
 
     incidents, rows: newest first, the incidents that last before all others
@@ -69,7 +69,7 @@ class Moment:
         return self.names.fit(member, lambda name: widest([name]) <= width)
 
 
-class Moments:
+class ViewReader:
     """Reads the present of a cluster.
 
     recorded: the incidents and the newest rows of a replay, since its log has only the last events
@@ -80,7 +80,7 @@ class Moments:
         self._recorded = recorded
         self._feed, self._timeline = LiveFeed(), Timeline()
 
-    def take(self) -> Moment:
+    def take(self) -> ViewState:
         """Return the present."""
         source, state, now_ns = self._source, self._source.state, self._source.now_ns()
         if self._recorded is None:
@@ -92,7 +92,7 @@ class Moments:
         )[:MAX_ROWS]
         name, label = source.config.name, environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
-        return Moment(name, label, state, source.series, now_ns, tuple(incidents), tuple(rows), first_ns)
+        return ViewState(name, label, state, source.series, now_ns, tuple(incidents), tuple(rows), first_ns)
 
 
 def listed_of(timeline: Timeline) -> tuple[list[Incident], list[Row]]:

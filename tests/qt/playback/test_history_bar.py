@@ -18,9 +18,9 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
-from helios_desktop.qt.history.history_bar import MAX_GRAPH_RANGES, HistoryBar
-from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.navigator import Navigator
+from helios_desktop.qt.playback.history_bar import MAX_GRAPH_RANGES, HistoryBar
+from helios_desktop.qt.playback.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.history.series import Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation
 
@@ -16,11 +16,11 @@ def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
     return Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), samples)
 
 
-class LiveRecorder:
+class ProjectionWriter:
     """Records a projection: each observation, and regular checkpoints."""
 
-    def __init__(self, recorder: Recorder, projection: ClusterProjection) -> None:
-        self.recorder = recorder
+    def __init__(self, appender: JournalAppender, projection: ClusterProjection) -> None:
+        self.appender = appender
         self._projection = projection
         self._recorded: Versions = {}
         self.checkpoint_ns = projection.state.now_ns
@@ -28,13 +28,13 @@ class LiveRecorder:
 
     def record(self, observations: Sequence[RecordedObservation]) -> None:
         """Record what the projection has just applied."""
-        self.recorder.record(*observations)
-        if self.recorder.wants_checkpoint:
+        self.appender.record(*observations)
+        if self.appender.wants_checkpoint:
             self.put_checkpoint()
 
     def put_checkpoint(self) -> None:
         """Record the current state and series."""
-        self.recorder.put_checkpoint(checkpoint_of(self._projection, self._recorded))
+        self.appender.put_checkpoint(checkpoint_of(self._projection, self._recorded))
         self._recorded, self.checkpoint_ns = versions(self._projection.series), self._projection.state.now_ns
 
     def begin_run(
@@ -47,5 +47,5 @@ class LiveRecorder:
         self._projection = projection
         checkpoint = checkpoint_of(projection, {})
         run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns, about)
-        self.recorder.begin_run(run, checkpoint)
+        self.appender.begin_run(run, checkpoint)
         self._recorded, self.checkpoint_ns = versions(projection.series), checkpoint.at_ns

@@ -7,23 +7,23 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording, until
-from tests.core.journal.test_recorder_kill import victims
+from tests.core.journal.test_appender_kill import victims
 from tests.systems import posix_processes, removes_open_file
 
 
 async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(5))
-        second = Recorder(path, a_run())
+        second = JournalAppender(path, a_run())
         assert await second.open() is Opening.BUSY
         assert await second.close() == 0
         live.record(*live.stream.frames(5))
-    async with recording(Recorder(path, a_run())) as later:
+    async with recording(JournalAppender(path, a_run())) as later:
         later.record(*later.stream.frames(5))
     assert len(read(path)) == 15
 
@@ -43,22 +43,22 @@ async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> No
                 pid = int(line.split()[1])
             if pid and line.startswith("put"):
                 break
-        assert await Recorder(path, a_run()).open() is Opening.BUSY
+        assert await JournalAppender(path, a_run()).open() is Opening.BUSY
         os.kill(pid, signal.SIGKILL)
         assert any(line == "ended\n" for line in process.stdout)
-        async with recording(Recorder(path, a_run())) as live:
+        async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(5))
-            await until(lambda: live.recorder.status.last_event == live.stream.next_event - 1)
+            await until(lambda: live.appender.status.last_event == live.stream.next_event - 1)
 
 
 async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -> None:
-    recorder = Recorder(tmp_path / "a.journal", a_run())
-    opening = asyncio.create_task(recorder.open())
+    appender = JournalAppender(tmp_path / "a.journal", a_run())
+    opening = asyncio.create_task(appender.open())
     await asyncio.sleep(0)
     opening.cancel()
     await asyncio.wait({opening})
-    assert await recorder.close() == 0
-    assert WriterLock(recorder.path).acquire()
+    assert await appender.close() == 0
+    assert WriterLock(appender.path).acquire()
 
 
 @removes_open_file

@@ -12,7 +12,7 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.history.notes_controller import NoteDialog
+from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, journal
@@ -51,8 +51,8 @@ def notes_in(path: Path) -> list[Note]:
 
 
 def journal_of(story: Story) -> Path:
-    assert story.monitor.history is not None
-    return story.monitor.history
+    assert story.monitor.recording_path is not None
+    return story.monitor.recording_path
 
 
 async def asked(window: MainWindow, until: Until) -> NoteDialog:
@@ -102,7 +102,7 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, st
 async def test_b_bookmarks_the_selected_range_of_the_history_bar(
     window: MainWindow, story: Story, until: Until
 ) -> None:
-    strip = window.panels.history
+    strip = window.panels.history_bar
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
@@ -142,8 +142,8 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     (number,) = events_of(journal_of(story), "leader_lost")
     await click_event(window, number, until)
     await noted(window, "lost", until)
-    window.history_controller.notes_controller.show_list()
-    notes = window.history_controller.notes_controller.list
+    window.playback_controller.notes_controller.show_list()
+    notes = window.playback_controller.notes_controller.list
     await until(lambda: len(notes.model.rows) == 1)
     assert notes.model.data(notes.model.index(0, 1)) == "lost"
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
@@ -168,7 +168,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
 @pytest.mark.slow
 async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story, until: Until) -> None:
     await noted(window, "here", until)
-    strip = window.panels.history
+    strip = window.panels.history_bar
     story.now_s += 30  # as long as it is the present, the handle stands before it
     story.tick()
     window.pacer.refresh()
@@ -197,8 +197,8 @@ async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> N
 
 async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, until: Until) -> None:
     await noted(window, "the lease expired", until)
-    notes, history = window.history_controller.notes_controller.list.model, window.panels.history
-    window.history_controller.notes_controller.show_list()
+    notes, history = window.playback_controller.notes_controller.list.model, window.panels.history_bar
+    window.playback_controller.notes_controller.show_list()
     await until(lambda: bool(notes.rows and history.overview))
     show(window.view, Story().monitor)
     assert (notes.rows, history.overview) == ([], None)
@@ -215,7 +215,7 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
     def refuse(path: Path, _note: Note) -> None:
         raise RecordingError(f"The note was not kept in {path}.")
 
-    monkeypatch.setattr("helios_desktop.qt.history.notes_controller.add_note", refuse)
+    monkeypatch.setattr("helios_desktop.qt.playback.notes_controller.add_note", refuse)
     await noted(window, "the lease expired", until)
     again = await asked(window, until)
     assert again.text == "the lease expired"

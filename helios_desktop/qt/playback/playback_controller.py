@@ -12,10 +12,10 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
-from helios_desktop.qt.history.history_bar import HistoryBar
-from helios_desktop.qt.history.notes_controller import NotesController
-from helios_desktop.qt.history.saving_dialogs import SaveController
 from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.playback.history_bar import HistoryBar
+from helios_desktop.qt.playback.notes_controller import NotesController
+from helios_desktop.qt.playback.saving_dialogs import SaveController
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
 
@@ -26,7 +26,7 @@ _FILTERS: Final = (
 )
 
 
-class HistoryController:
+class PlaybackController:
     """The actions for recordings and bookmarks.
 
     selected: returns the selected row
@@ -39,20 +39,20 @@ class HistoryController:
         window: QWidget,
         tasks: Tasks,
         view: ViewContext,
-        history: HistoryBar,
+        history_bar: HistoryBar,
         *,
         selected: Callable[[], Row | None],
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
-        self._host, self._window, self._tasks, self._view, self.history = host, window, tasks, view, history
-        self._selected, self._say = selected, say
+        self._host, self._window, self._tasks, self._view, self.history_bar = host, window, tasks, view, history_bar
+        self._selected, self._show_error = selected, show_error
         self._is_opening = False
         self.notes_controller = NotesController(
-            window, tasks, view, say=say, changed=view.notes_changed.emit, go=self.go_to_note
+            window, tasks, view, show_error=show_error, changed=view.notes_changed.emit, go=self.go_to_note
         )
-        view.notes_changed.connect(history.reload)
-        self.saving = SaveController(window, tasks, view, say, saved)
+        view.notes_changed.connect(history_bar.reload)
+        self.saving = SaveController(window, tasks, view, show_error, saved)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings and bookmarks."""
@@ -119,7 +119,7 @@ class HistoryController:
             if paths := paths or await self._ask_for_files():
                 await self._host.open_recording(*paths)
         except RecordingError as error:
-            self._say(str(error))
+            self._show_error(str(error))
         finally:
             self._is_opening = False
 
@@ -135,13 +135,15 @@ class HistoryController:
     def _bookmark(self) -> None:
         if (row := self._selected()) is not None:
             self.notes_controller.bookmark(row.event, (row.at_ns, None))
-        elif (story := self._view.story) is not None:
-            self.notes_controller.bookmark(None, story.span_ns)
+        elif (description := self._view.description) is not None:
+            self.notes_controller.bookmark(None, description.span_ns)
         else:
-            self.notes_controller.bookmark(None, self.history.selected_range)
+            self.notes_controller.bookmark(None, self.history_bar.selected_range)
 
     def _save(self) -> None:
-        self.saving.save_recording(self.history.selected_range, self.history.shown_range, self._view.story)
+        self.saving.save_recording(
+            self.history_bar.selected_range, self.history_bar.shown_range, self._view.description
+        )
 
     def _report(self) -> None:
-        self.saving.write_report(self.history.selected_range, self.history.shown_range, self._view.story)
+        self.saving.write_report(self.history_bar.selected_range, self.history_bar.shown_range, self._view.description)

@@ -20,7 +20,7 @@ from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.manage.settings_controls import control_for
+from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch

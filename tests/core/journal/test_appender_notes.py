@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
+from helios_desktop.core.journal.appender import JournalAppender, add_note
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder, add_note
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening
 from tests.core.journal.recording import a_run, recording, until
@@ -15,12 +15,12 @@ async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> No
     path = tmp_path / "some.journal"
     kept, changed = new_note("kept", START_NS, START_NS), new_note("second", START_NS + NS, START_NS + NS)
     removed = new_note("removed", START_NS + 2 * NS, START_NS)
-    recorder = Recorder(path, a_run())
-    async with recording(recorder) as live:
+    appender = JournalAppender(path, a_run())
+    async with recording(appender) as live:
         live.record(live.stream.frame())
         for note in (kept, new_note("first", START_NS + NS, START_NS + NS), removed, changed):
-            recorder.put_note(note)
-        recorder.remove_note(removed.id)
+            appender.put_note(note)
+        appender.remove_note(removed.id)
         await live.recorded()
         with JournalReader(path) as reader:
             await until(lambda: reader.notes() == [kept, changed])
@@ -31,12 +31,12 @@ async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> No
 async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     ours, theirs = new_note("ours", START_NS, START_NS), new_note("theirs", START_NS + NS, START_NS + NS)
-    recorder = Recorder(path, a_run())
-    async with recording(recorder) as live:
+    appender = JournalAppender(path, a_run())
+    async with recording(appender) as live:
         live.record(live.stream.frame())
         await live.recorded()
         add_note(path, theirs)
-        recorder.put_note(ours)
+        appender.put_note(ours)
         live.record(*live.stream.frames(20))
         await live.recorded()
         assert not live.problem
@@ -47,11 +47,14 @@ async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) ->
 
 async def test_note_is_saved_even_if_disk_space_is_low(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    recorder, note = Recorder(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60)), new_note("kept", NS, NS)
-    assert await recorder.open() is Opening.RECORDING
-    await until(lambda: "GB free" in recorder.status.problem)
-    recorder.record(ObservationStream(recorder.first_event).frame())
-    recorder.put_note(note)
-    assert await recorder.close() == 1
+    appender, note = (
+        JournalAppender(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60)),
+        new_note("kept", NS, NS),
+    )
+    assert await appender.open() is Opening.RECORDING
+    await until(lambda: "GB free" in appender.status.problem)
+    appender.record(ObservationStream(appender.first_event).frame())
+    appender.put_note(note)
+    assert await appender.close() == 1
     with JournalReader(path) as reader:
         assert (reader.notes(), reader.extent().observations) == ([note], 0)

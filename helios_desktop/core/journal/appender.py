@@ -1,6 +1,6 @@
 """Records a monitor into a journal, and adds notes to files that this process does not record.
 
-The event loop calls `Recorder`, which never waits for the disk: a separate thread writes (`writer_thread.py`).
+The event loop calls `JournalAppender`, which never waits for the disk: a separate thread writes (`writer_thread.py`).
 """
 
 import asyncio
@@ -24,8 +24,8 @@ from helios_desktop.core.journal.writer_thread import (
     BATCH_INTERVAL_S,
     MAX_BYTES,
     Opening,
-    RecorderRun,
     RecordingStatus,
+    RunInfo,
     WriteQueue,
     WriterThread,
 )
@@ -43,7 +43,7 @@ _OVERLOADED_INTERVAL_S: Final = 1.0
 CLOSING_S: Final = 10.0
 
 
-class Recorder:
+class JournalAppender:
     """Records into one file, from `open` to `close`. All calls belong to the event loop.
 
     Observations that cannot be written wait in memory. If the memory limit is reached, they become a gap. The writer's
@@ -53,7 +53,7 @@ class Recorder:
     def __init__(
         self,
         path: Path,
-        run: RecorderRun,
+        run: RunInfo,
         *,
         limits: Callable[[], RetentionLimits] = RetentionLimits,
         connect: Callable[[Path], sqlite3.Connection] = open_journal,
@@ -184,5 +184,5 @@ def _writing(path: Path) -> Iterator[sqlite3.Connection]:
     except FAILURES as error:
         if is_damage(error):
             raise unreadable(path, error) from error
-        sentence = f"Note not saved in {path}: {reason_of(error)}. Save a copy of the recording in a writable folder."
-        raise RecordingError(sentence) from error
+        message = f"Note not saved in {path}: {reason_of(error)}. Save a copy of the recording in a writable folder."
+        raise RecordingError(message) from error

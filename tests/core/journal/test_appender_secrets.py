@@ -13,9 +13,9 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.observation import Kind, Observation, Phase, connection_change
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -81,9 +81,9 @@ async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[Session]:
     """Record a session with a log. Everything is written at the end."""
     now_ns = make_clock()
     about = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
-    recorder = Recorder(path, RecorderRun(now_ns(), "test", FOLD_VERSION, about))
-    assert await recorder.open() is Opening.RECORDING
-    monitor = Monitor(config, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
+    appender = JournalAppender(path, RunInfo(now_ns(), "test", FOLD_VERSION, about))
+    assert await appender.open() is Opening.RECORDING
+    monitor = Monitor(config, now_ns=now_ns, rng=random.Random(1), appender=appender)
     session = Session(monitor)
     log = path.with_name("helios-desktop.log")
     with logging_to(log, "debug"):

@@ -17,8 +17,8 @@ from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settin
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.manage.settings_controls import control_for
-from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
+from helios_desktop.qt.settings.settings_controls import control_for
+from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
 from tests.qt import user
 from tests.qt.recordings import Until

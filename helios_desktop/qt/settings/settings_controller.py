@@ -13,14 +13,14 @@ from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.labels import make_note
 
 if TYPE_CHECKING:
-    from helios_desktop.qt.manage.settings_dialog import SettingsDialog
+    from helios_desktop.qt.settings.settings_dialog import SettingsDialog
 
 
 class SettingsController(QObject):
     """Creates the dialog when it is first needed.
 
     names_for: returns the possible keys of a setting that is a table, with their titles
-    say:       shows the mistakes in the settings file; called with "" once they are corrected
+    show_error: shows the mistakes in the settings file; called with "" once they are corrected
     """
 
     opening = Signal()
@@ -32,14 +32,14 @@ class SettingsController(QObject):
         window: QWidget,
         tasks: Tasks,
         names_for: Callable[[tuple[str, ...]], Mapping[str, str]],
-        say: Callable[[str], None],
+        show_error: Callable[[str], None],
     ) -> None:
         super().__init__(window)
         self._settings = settings
         self._window = window
         self._tasks = tasks
         self._names_for = names_for
-        self._say = say
+        self._show_error = show_error
         self._reported_problem = ""
         self._notification_note = make_note(kind="problem")
         self._notification_note.setParent(window)  # until the dialog takes it; without a parent it would be a window
@@ -63,14 +63,14 @@ class SettingsController(QObject):
         """Show the errors in the settings file, which can be edited while the app runs."""
         problem = self._settings.problem
         if problem or self._reported_problem:
-            self._say(problem)
+            self._show_error(problem)
         self._reported_problem = problem
 
     def show_settings(self) -> None:
         """Show the settings."""
         if self.dialog is None:
             # Imported here, so that the window starts faster.
-            from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
+            from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
 
             footers: dict[tuple[str, ...], QWidget] = {
                 ("alerts", "kinds"): self._notification_note,
@@ -80,7 +80,7 @@ class SettingsController(QObject):
         self.opening.emit()
         bring_up(self.dialog)
 
-    def show_notification_problem(self, sentence: str) -> None:
+    def show_notification_problem(self, message: str) -> None:
         """Say in the dialog why this desktop shows no notifications; "" if it does."""
-        self._notification_note.setText(sentence)
-        self._notification_note.setVisible(bool(sentence))
+        self._notification_note.setText(message)
+        self._notification_note.setVisible(bool(message))

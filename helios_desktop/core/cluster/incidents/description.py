@@ -1,4 +1,4 @@
-"""The story of one incident, which the window, the terminal and the report all print.
+"""The description of one incident, which the window, the terminal and the report all print.
 
 It needs only the incident, which its events carry, so it is the same hours later and after a restart. All names are
 the full ones. A view shortens them in sentences, but never in commands.
@@ -79,7 +79,7 @@ class EvidenceLine(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class IncidentStory:
+class IncidentDescription:
     """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
 
     title:    what happened, without a full stop: `node1 had a slow disk`
@@ -129,8 +129,10 @@ def _joined(what: str, more: str) -> str:
     return f"{what} {more}".rstrip()
 
 
-def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns: int | None = None) -> IncidentStory:
-    """Return the story of an incident. This reads no file, and is fast.
+def describe_incident(
+    incident: Incident, state: ClusterState, zone: Zone, last_ns: int | None = None
+) -> IncidentDescription:
+    """Return the description of an incident. This reads no file, and is fast.
 
     incident: from any of its events, best the last one. If `state` has a later version, that is used
     state:    the present one, or any other that knows the addresses of the members
@@ -159,7 +161,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     # An outage has one duration, which is that of the impact. Several faults have theirs in the timeline.
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     has_duration = has_end and len(parts) <= 1 and not (is_outage or incident.is_countdown)
-    return IncidentStory(
+    return IncidentDescription(
         incident=incident,
         title=capitalized(title, *incident.nodes),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
@@ -371,8 +373,8 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
         if clue.kind == KEPT_RUNNING_CLUE:
             return len(incident.faults) == 1 and (f"{incident.cause}:note", clue.node) not in kinds
         # Without a message, a note only repeats the title.
-        is_news = clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
-        return clue.kind == ELECTED_CLUE or (clue.cause in causes | symptoms and is_news)
+        is_new = clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
+        return clue.kind == ELECTED_CLUE or (clue.cause in causes | symptoms and is_new)
 
     alike: dict[str, list[Clue]] = {}
     for clue in sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order):

@@ -14,11 +14,11 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.journal.appender import CHECKPOINT_EVERY, JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlreadyRecordingError, LowDiskSpaceError
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY, Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
@@ -61,16 +61,16 @@ class _Switch:
 
 async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
     path = tmp_path / "new" / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         for _ in range(40):
             for _ in range(300):
                 live.record(live.stream.frame())
             live.record(live.stream.tick())
             live.record(live.stream.derived())
             await asyncio.sleep(0)
-        assert live.recorder.status.problem == ""
+        assert live.appender.status.problem == ""
     assert read(path) == [one.observation for one in live.stream.seen]
-    status = live.recorder.status
+    status = live.appender.status
     assert status.until_ns == live.stream.now_ns
     assert status.last_event == live.stream.next_event - 1
     with JournalReader(path) as reader:
@@ -90,7 +90,7 @@ async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     seen = []
     for _ in range(3):
-        async with recording(Recorder(path, a_run())) as live:
+        async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(10))
         seen += [one.observation for one in live.stream.seen]
     assert read(path) == seen
@@ -102,15 +102,17 @@ async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize("failures", [1, 2])
 async def test_recording_starts_again_after_an_unexpected_error(tmp_path: Path, failures: int) -> None:
     path, errors = tmp_path / "a.journal", list[Exception]()
-    async with recording(Recorder(path, a_run(), connect=faulty(lambda: errors.pop() if errors else None))) as live:
+    async with recording(
+        JournalAppender(path, a_run(), connect=faulty(lambda: errors.pop() if errors else None))
+    ) as live:
         errors += [RuntimeError("a bug")] * failures
-        live.recorder.record(*live.stream.frames(3))
+        live.appender.record(*live.stream.frames(3))
         await until(lambda: not errors)
         live.record(*live.stream.frames(4))
         await live.recorded()
     # A batch that fails twice would block everything after it, so it becomes a gap.
     lost = 0 if failures == 1 else 3
-    assert live.recorder.lost == lost
+    assert live.appender.lost == lost
     assert read(path) == [one.observation for one in live.stream.seen[lost:]]
     with JournalReader(path) as reader:
         assert [(gap.reason, gap.lost) for gap in reader.gaps()] == [("internal error", 3)] * bool(lost)
@@ -127,15 +129,15 @@ async def test_observations_wait_in_memory_while_the_disk_is_full(tmp_path: Path
             connection.execute(f"PRAGMA max_page_count = {pages}").fetchone()
         return connection
 
-    async with recording(Recorder(path, a_run(), connect=connect)) as live:
+    async with recording(JournalAppender(path, a_run(), connect=connect)) as live:
         live.record(*live.stream.frames(1_000))
         await until(lambda: live.problem == "disk full")
-        assert not live.recorder.status.is_recording
+        assert not live.appender.status.is_recording
         live.record(*live.stream.frames(1_000))
         is_full = False
         await live.recorded()
-        await until(lambda: live.recorder.status.is_recording and not live.problem)
-        assert await live.recorder.close() == 0
+        await until(lambda: live.appender.status.is_recording and not live.problem)
+        assert await live.appender.close() == 0
     assert read(path) == [one.observation for one in live.stream.seen]
     with JournalReader(path) as reader:
         assert reader.gaps() == []
@@ -146,21 +148,21 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
     path = tmp_path / "a.journal"
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_FULL))
     switch.is_on = False
-    async with recording(Recorder(path, a_run(), connect=faulty(switch), max_waiting_bytes=ROOM)) as live:
+    async with recording(JournalAppender(path, a_run(), connect=faulty(switch), max_waiting_bytes=ROOM)) as live:
         live.record(*live.stream.frames(5))
         await live.recorded()
         switch.is_on = True
         live.record(live.stream.frame())
         await until(lambda: live.problem == "disk full")
         live.record(*live.stream.frames(200))
-        lost = live.recorder.lost
+        lost = live.appender.lost
         assert 100 < lost < 200
-        assert not live.recorder.wants_checkpoint  # no checkpoint while observations are being dropped
+        assert not live.appender.wants_checkpoint  # no checkpoint while observations are being dropped
         switch.is_on = False
         kept = 206 - lost
-        await until(lambda: live.recorder.status.last_event == live.recorder.first_event + kept - 1)
+        await until(lambda: live.appender.status.last_event == live.appender.first_event + kept - 1)
         live.record(*live.stream.frames(3))
-        assert live.recorder.lost == lost
+        assert live.appender.lost == lost
     seen = [one.observation for one in live.stream.seen]
     assert read(path) == seen[:kept] + seen[-3:]
     with JournalReader(path) as reader:
@@ -175,34 +177,34 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
 async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_IOERR))
-    recorder = Recorder(path, a_run(), connect=faulty(switch), max_waiting_bytes=ROOM)
-    async with recording(recorder, how=Opening.FAILED) as live:
+    appender = JournalAppender(path, a_run(), connect=faulty(switch), max_waiting_bytes=ROOM)
+    async with recording(appender, how=Opening.FAILED) as live:
         live.record(*live.stream.frames(100))
         await until(lambda: live.problem == "disk error")
         switch.is_on = False
-        assert await recorder.close() == recorder.lost > 0
+        assert await appender.close() == appender.lost > 0
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
-        assert (gap.lost, gap.until_ns) == (recorder.lost, live.stream.now_ns)
+        assert (gap.lost, gap.until_ns) == (appender.lost, live.stream.now_ns)
 
 
 @removes_open_file
 async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
     path = tmp_path / "journals" / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(5))
         await live.recorded()
         path.parent.rename(tmp_path / "away")
         path.parent.write_text("a file in its place")
         live.record(*live.stream.frames(5))
         await until(lambda: live.problem == "the folder does not exist")
-        assert await live.recorder.close() == 5
+        assert await live.appender.close() == 5
     path.parent.unlink()
     (tmp_path / "away").rename(path.parent)
     last_ns, started_ns = read(path)[-1].received_ns, START_NS
     for _ in range(2):
         started_ns += 60 * NS
-        async with recording(Recorder(path, replace(a_run(), started_ns=started_ns))) as live:
+        async with recording(JournalAppender(path, replace(a_run(), started_ns=started_ns))) as live:
             live.stream.now_ns = started_ns
             live.record(*live.stream.frames(3))
             await live.recorded()
@@ -223,9 +225,11 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
 
 async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path) -> None:
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_FULL))
-    async with recording(Recorder(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
+    async with recording(
+        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED
+    ) as live:
         live.record(*live.stream.frames(100))
-        assert await live.recorder.close() == 100
+        assert await live.appender.close() == 100
 
 
 @pytest.mark.parametrize(
@@ -248,7 +252,7 @@ async def test_status_names_the_disk_error_and_recording_resumes(
 ) -> None:
     path = tmp_path / "a.journal"
     switch = _Switch(error)
-    async with recording(Recorder(path, a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
         live.record(*live.stream.frames(5))
         assert live.problem == clause
         switch.is_on = False
@@ -267,20 +271,20 @@ async def test_random_disk_errors_neither_lose_nor_duplicate_observations(tmp_pa
     def fault() -> Exception | None:
         return sqlite_error(rng.choice(codes)) if not is_over and rng.random() < 0.2 else None
 
-    recorder = Recorder(path, a_run(), connect=faulty(fault))
-    await recorder.open()
-    stream = ObservationStream(recorder.first_event)
+    appender = JournalAppender(path, a_run(), connect=faulty(fault))
+    await appender.open()
+    stream = ObservationStream(appender.first_event)
     turns = failures = 0
     while turns < 30 or not failures:  # a busy machine writes less often, with fewer errors
         turns += 1
         for one in (*stream.frames(20), stream.derived(), stream.completing(stream.next_event - 1)):
-            recorder.record(one)
-        if recorder.wants_checkpoint:
-            recorder.put_checkpoint(stream.checkpoint())
-        failures += bool(recorder.status.problem)
+            appender.record(one)
+        if appender.wants_checkpoint:
+            appender.put_checkpoint(stream.checkpoint())
+        failures += bool(appender.status.problem)
         await asyncio.sleep(0.005)
     is_over = True
-    assert await recorder.close() == 0
+    assert await appender.close() == 0
     assert read(path) == [one.observation for one in stream.seen]
     with closing(open_journal(path)) as connection:
         check_whole(connection)
@@ -288,7 +292,7 @@ async def test_random_disk_errors_neither_lose_nor_duplicate_observations(tmp_pa
 
 async def test_nothing_is_written_if_disk_space_is_low(tmp_path: Path) -> None:
     limits = RetentionLimits(free_bytes=2**60)
-    async with recording(Recorder(tmp_path / "a.journal", a_run(), limits=lambda: limits)) as live:
+    async with recording(JournalAppender(tmp_path / "a.journal", a_run(), limits=lambda: limits)) as live:
         await until(lambda: "GB free" in live.problem)
         live.record(*live.stream.frames(5))
         assert live.problem == f"less than {amount_text(2**30, 'GB')} free"
@@ -297,7 +301,7 @@ async def test_nothing_is_written_if_disk_space_is_low(tmp_path: Path) -> None:
 async def test_recording_begins_once_its_folder_can_be_created(tmp_path: Path) -> None:
     path = tmp_path / "folder" / "a.journal"
     path.parent.write_text("a file in its place")
-    async with recording(Recorder(path, a_run()), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run()), how=Opening.FAILED) as live:
         assert live.problem == "the folder does not exist"
         live.record(*live.stream.frames(5))
         path.parent.unlink()
@@ -313,7 +317,9 @@ async def test_disk_problem_is_logged_once_while_it_lasts(tmp_path: Path, caplog
         return open_journal(path)
 
     limits = RetentionLimits(free_bytes=2**60)
-    async with recording(Recorder(tmp_path / "a.journal", a_run(), limits=lambda: limits, connect=connect)) as live:
+    async with recording(
+        JournalAppender(tmp_path / "a.journal", a_run(), limits=lambda: limits, connect=connect)
+    ) as live:
         live.record(*live.stream.frames(5))
         await until(lambda: len(attempts) > 4)
         assert len(caplog.records) == 1
@@ -326,7 +332,7 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
     def connect(path: Path) -> sqlite3.Connection:
         return sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True, check_same_thread=False)
 
-    async with recording(Recorder(path, a_run(), connect=connect), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run(), connect=connect), how=Opening.FAILED) as live:
         assert live.problem == "the disk is read-only"
 
 
@@ -334,7 +340,7 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
 @removes_open_file
 async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path, is_folder: bool) -> None:
     path = tmp_path / "journals" / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
         await live.recorded()
         if is_folder:
@@ -343,7 +349,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
             path.unlink()
         live.record(*live.stream.frames(10))
         await live.recorded()
-        await until(lambda: live.recorder.wants_checkpoint)
+        await until(lambda: live.appender.wants_checkpoint)
         live.record(*live.stream.frames(10))
     later = [one.observation for one in live.stream.seen[10:]]
     assert read(path) == later
@@ -360,7 +366,7 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
         writer = Writer(connection)
         writer.begin_run(1, 1, "test", 1)
         writer.write(old := ObservationStream().frames(3))
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
         await live.recorded()
         _replace(path, other)
@@ -378,13 +384,13 @@ async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path) ->
         writer = Writer(connection)
         writer.begin_run(START_NS, START_NS, "test", 1)
         writer.write(ObservationStream(START_NS).frames(3))
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
         await live.recorded()
         _replace(path, other)
         live.record(*live.stream.frames(10))
         await until(lambda: "clock was ahead" in live.problem)
-        assert not live.recorder.wants_checkpoint
+        assert not live.appender.wants_checkpoint
 
 
 async def test_recording_waits_while_another_program_locks_the_file(
@@ -392,7 +398,7 @@ async def test_recording_waits_while_another_program_locks_the_file(
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.database.BUSY_S", 0.02)
     path = tmp_path / "a.journal"
-    async with recording(Recorder(path, a_run())) as live:
+    async with recording(JournalAppender(path, a_run())) as live:
         with closing(sqlite3.connect(path)) as other:
             other.execute("BEGIN IMMEDIATE")
             live.record(*live.stream.frames(10))
@@ -407,10 +413,10 @@ async def test_damaged_journal_is_renamed_and_a_new_one_created(tmp_path: Path) 
     kept = []
     for number in range(3):  # within one second, so the names need a number
         path.write_bytes(broken + bytes([number]))
-        async with recording(Recorder(path, a_run())) as live:
+        async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(5))
             await live.recorded()
-            aside = live.recorder.status.set_aside
+            aside = live.appender.status.set_aside
         assert aside is not None
         assert read(path) == [one.observation for one in live.stream.seen]
         kept.append(aside)
@@ -423,14 +429,14 @@ async def test_journal_that_is_damaged_while_recording_is_renamed(tmp_path: Path
     faults = iter([sqlite_error(sqlite3.SQLITE_CORRUPT)])
     is_broken = False
     connect = faulty(lambda: next(faults, None) if is_broken else None)
-    async with recording(Recorder(path, a_run(), connect=connect)) as live:
+    async with recording(JournalAppender(path, a_run(), connect=connect)) as live:
         live.record(*live.stream.frames(10))
         await live.recorded()
         is_broken = True
         live.record(*live.stream.frames(10))
         await live.recorded()
-        aside = live.recorder.status.set_aside
-        assert live.recorder.status.is_recording
+        aside = live.appender.status.set_aside
+        assert live.appender.status.is_recording
     seen = [one.observation for one in live.stream.seen]
     assert aside is not None
     assert (read(aside), read(path)) == (seen[:10], seen[10:])
@@ -447,15 +453,15 @@ async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
         (later, "a later version of this program wrote it (format 99, this one reads 4)"),
     ):
         before = path.read_bytes()
-        async with recording(Recorder(path, a_run()), how=Opening.FAILED) as live:
+        async with recording(JournalAppender(path, a_run()), how=Opening.FAILED) as live:
             live.record(*live.stream.frames(5))
             assert live.problem == clause
-            assert live.recorder.status.set_aside is None
+            assert live.appender.status.set_aside is None
         assert path.read_bytes() == before
 
 
 async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.journal.recorder.CLOSING_S", 0.05)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 0.05)
     path = tmp_path / "a.journal"
     hangs, goes_on = threading.Event(), threading.Event()
 
@@ -463,14 +469,14 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
         if hangs.is_set():
             goes_on.wait(60)
 
-    async with recording(Recorder(path, a_run(), connect=faulty(fault))) as live:
+    async with recording(JournalAppender(path, a_run(), connect=faulty(fault))) as live:
         hangs.set()
         live.record(*live.stream.frames(7))
         try:
-            assert await live.recorder.close() == 7
+            assert await live.appender.close() == 7
         finally:
             goes_on.set()
-            monkeypatch.setattr("helios_desktop.core.journal.recorder.CLOSING_S", 10.0)
+            monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 10.0)
     assert read(path) == [one.observation for one in live.stream.seen]
 
 
@@ -479,18 +485,20 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
 )  # the error is also written to stderr
 async def test_status_reports_an_unexpected_error_while_opening(tmp_path: Path) -> None:
     switch = _Switch(lambda: ZeroDivisionError("as if"))
-    async with recording(Recorder(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
-        assert not live.recorder.status.is_recording
+    async with recording(
+        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED
+    ) as live:
+        assert not live.appender.status.is_recording
         assert live.problem == "internal error"
 
 
 @pytest.mark.slow
 async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 500)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 500)
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.RETENTION_INTERVAL_S", 0.05)
     path = tmp_path / "a.journal"
     async with recording(
-        Recorder(path, a_run(), limits=lambda: RetentionLimits(age_s=1e9, size_bytes=120_000))
+        JournalAppender(path, a_run(), limits=lambda: RetentionLimits(age_s=1e9, size_bytes=120_000))
     ) as live:
         for _ in range(200):
             live.record(*live.stream.frames(100))

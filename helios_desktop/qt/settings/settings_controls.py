@@ -205,7 +205,7 @@ class _NameTable(QWidget):
         control = self._make(lambda value: self._on_change({**self._value, name: value}))
         control.widget.setAccessibleName(title)
         remove = QPushButton("✕")
-        remove.setProperty("kind", "quiet")
+        remove.setProperty("kind", "muted")
         remove.setAutoDefault(False)
         remove.setAccessibleName(f"Remove {title}")
         remove.clicked.connect(

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import length_text
@@ -42,32 +42,37 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
     return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
 
 
-def check_wording(story: IncidentStory) -> None:
-    told = [story.title, story.why, *(" ".join(one[:2]) for one in story.evidence)]
-    texts = [*told, *story.impact, *(one.what for one in story.marks), *(one.what for one in story.steps)]
+def check_wording(description: IncidentDescription) -> None:
+    told = [description.title, description.why, *(" ".join(one[:2]) for one in description.evidence)]
+    texts = [
+        *told,
+        *description.impact,
+        *(one.what for one in description.marks),
+        *(one.what for one in description.steps),
+    ]
     sentences = Counter(one.strip(". ") for text in texts for one in text.split(". ") if one.strip())
     assert [one for one, count in sentences.items() if count > 1 and not one.startswith(("The same", "Its up"))] == []
-    assert story.why
-    times = [line.what.partition(": ")[0] for line in story.evidence]
+    assert description.why
+    times = [line.what.partition(": ")[0] for line in description.evidence]
     assert times == sorted(times)
-    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), story.text
-    assert [one.at_ns for one in story.marks] == sorted(one.at_ns for one in story.marks)
-    assert all(story.range_ns[0] <= one.at_ns <= story.range_ns[1] for one in story.marks)
-    assert story.range_ns[1] - story.range_ns[0] >= 60 * NS - 1
-    if story.incident.until_ns is not None:
-        assert not _PRESENT.search(story.title), story.text
-        assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in story.steps)
+    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), description.text
+    assert [one.at_ns for one in description.marks] == sorted(one.at_ns for one in description.marks)
+    assert all(description.range_ns[0] <= one.at_ns <= description.range_ns[1] for one in description.marks)
+    assert description.range_ns[1] - description.range_ns[0] >= 60 * NS - 1
+    if description.incident.until_ns is not None:
+        assert not _PRESENT.search(description.title), description.text
+        assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in description.steps)
 
 
 @pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("name", FAULTS)
-def test_story_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
+def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
-    stories = [incident_story(one, state, UTC) for one in incidents]
-    for story in stories:
-        check_wording(story)
-        assert story.incident.is_planned or any(one.message for one in story.evidence), story.text
-        for mark in story.marks:
+    stories = [describe_incident(one, state, UTC) for one in incidents]
+    for description in stories:
+        check_wording(description)
+        assert description.incident.is_planned or any(one.message for one in description.evidence), description.text
+        for mark in description.marks:
             if mark.what.endswith(" became leader"):
                 at_s = (mark.at_ns - truth.zero_ns) / NS
                 assert any(mark.what.startswith(one.node) and abs(one.since - at_s) < 4 for one in truth.leaders)
@@ -75,18 +80,18 @@ def test_story_of_a_real_fault_has_evidence_and_true_elections(name: str) -> Non
 
 @pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("kind", sorted(CAUSES))
-def test_story_of_a_simulated_fault_is_well_worded(kind: str) -> None:
+def test_description_of_a_simulated_fault_is_well_worded(kind: str) -> None:
     run = Run(Scenario(kind, is_leader=True, duration_s=15), "documented")
     run.run()
     for incident in run.results[ALL_GATEWAYS].found:
-        check_wording(incident_story(incident, run.monitors[ALL_GATEWAYS].state, UTC))
+        check_wording(describe_incident(incident, run.monitors[ALL_GATEWAYS].state, UTC))
 
 
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2")])
-def test_each_rule_has_a_story(cause: str, nodes: tuple[str, ...]) -> None:
+def test_each_rule_has_a_description(cause: str, nodes: tuple[str, ...]) -> None:
     incident = incident_of(cause=cause, nodes=nodes, since_ns=NS, until_ns=9 * NS)
-    check_wording(incident_story(incident, ClusterState(), UTC))
+    check_wording(describe_incident(incident, ClusterState(), UTC))
 
 
 @pytest.mark.parametrize(
@@ -96,70 +101,73 @@ def test_each_rule_has_a_story(cause: str, nodes: tuple[str, ...]) -> None:
 def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words: str) -> None:
     clues = (Clue(kind=clue, node="n1"),)
     incident = incident_of(cause="stopped", nodes=("n1",), since_ns=NS)
-    story = incident_story(replace(incident.cut_off(9 * NS), clues=clues), ClusterState(), UTC)
-    assert story.why.endswith(f" {words}.")
-    assert story.steps
-    assert not any("power loss" in step.why or "machine" in step.what for step in story.steps)
+    description = describe_incident(replace(incident.cut_off(9 * NS), clues=clues), ClusterState(), UTC)
+    assert description.why.endswith(f" {words}.")
+    assert description.steps
+    assert not any("power loss" in step.why or "machine" in step.what for step in description.steps)
 
 
 def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
-    story = incident_story(incident, ClusterState(), UTC)
-    assert story.title == "n1 was stopped"
+    description = describe_incident(incident, ClusterState(), UTC)
+    assert description.title == "n1 was stopped"
     assert (
-        story.why
+        description.why
         == "The process of the leader ended, or its machine went down. The other members elected a new leader."
     )
-    assert story.impact.what.startswith("Possibly paused for up to 3.1")
-    assert [one.what for one in story.marks] == [
+    assert description.impact.what.startswith("Possibly paused for up to 3.1")
+    assert [one.what for one in description.marks] == [
         "n1 stopped responding",
         "n3 became leader",
         "n1 was back after a restart",
     ]
-    assert any(line.message and "has_restarted" in line.message.text for line in story.evidence)
+    assert any(line.message and "has_restarted" in line.message.text for line in description.evidence)
 
 
 def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
     _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
-    story = incident_story(incident, state, UTC)
-    assert (story.title, story.steps[0].what[:18]) == ("n1 is probably stuck after a restart", "Read the log of n1")
-    story = incident_story(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
-    assert story.title == "n1 was probably stuck after a restart"
-    assert story.duration.split() == ["for", "at", "least", "20", "s"]
-    assert story.period.endswith("Its end was not recorded.")
+    description = describe_incident(incident, state, UTC)
+    assert (description.title, description.steps[0].what[:18]) == (
+        "n1 is probably stuck after a restart",
+        "Read the log of n1",
+    )
+    description = describe_incident(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
+    assert description.title == "n1 was probably stuck after a restart"
+    assert description.duration.split() == ["for", "at", "least", "20", "s"]
+    assert description.period.endswith("Its end was not recorded.")
 
 
 def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
-    story = incident_story(incident, state, UTC)
-    assert next(one.at_ns for one in story.marks if one.what.startswith("Split brain")) > truth.zero_ns
-    assert story.duration == ""
+    description = describe_incident(incident, state, UTC)
+    assert next(one.at_ns for one in description.marks if one.what.startswith("Split brain")) > truth.zero_ns
+    assert description.duration == ""
 
 
 def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
-    story = incident_story(incident_of("stopped", ["n3"], NS, 3 * NS, is_past=True), ClusterState(), UTC)
-    assert story.duration.startswith("for up to ")
-    assert story.marks[0].what == "n3 was last seen working"
+    description = describe_incident(incident_of("stopped", ["n3"], NS, 3 * NS, is_past=True), ClusterState(), UTC)
+    assert description.duration.startswith("for up to ")
+    assert description.marks[0].what == "n3 was last seen working"
 
 
-def recorded_stories(name: str) -> list[IncidentStory]:
+def recorded_descriptions(name: str) -> list[IncidentDescription]:
     """Return the stories as the window shows them in a recording: without what only the last state knows."""
     _truth, incidents, state = lab_incidents(name)
-    return [incident_story(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
+    return [describe_incident(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
 
 
 @pytest.mark.slow(keep_every=20)
 @pytest.mark.parametrize("name", FAULTS)
 def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
     truth = lab_incidents(name)[0]
-    for story in recorded_stories(name):
-        since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in story.span_ns)
+    for description in recorded_descriptions(name):
+        since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in description.span_ns)
         if any(end - begin > 1.4 and since_s < end and begin < until_s for begin, end in gaps(truth)[:-1]):
-            assert "Writes continued." not in (story.impact.what, story.incident.writes_text)
+            assert "Writes continued." not in (description.impact.what, description.incident.writes_text)
 
 
 def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
-    (disk,) = recorded_stories("killed-follower-and-slow-disk")
+    (disk,) = recorded_descriptions("killed-follower-and-slow-disk")
     assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
     assert disk.period.endswith("It seemed to be over when the recording stopped.")
     assert disk.impact.what.startswith("Slow for at least 3")
@@ -177,51 +185,51 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     ],
 )
 def test_title_and_impact(name: str, title: str, impact: str) -> None:
-    story = recorded_stories(name)[-1]
-    assert story.title == title
-    assert story.impact.what.startswith(impact)
+    description = recorded_descriptions(name)[-1]
+    assert description.title == title
+    assert description.impact.what.startswith(impact)
 
 
 def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None:
-    (story,) = recorded_stories("mtu-black-hole")
-    assert story.incident.outage is not None
-    assert story.incident.outage.label == "no writes"
-    assert "no leader" not in story.impact.more
+    (description,) = recorded_descriptions("mtu-black-hole")
+    assert description.incident.outage is not None
+    assert description.incident.outage.label == "no writes"
+    assert "no leader" not in description.impact.more
 
 
 def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
-    shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "was forced" in one.what)
+    shrank = next(one for one in recorded_descriptions("force-new-cluster")[0].marks if "was forced" in one.what)
     assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
 
 
-def lab_story(name: str) -> IncidentStory:
+def lab_story(name: str) -> IncidentDescription:
     _truth, (incident,), state = lab_incidents(name)
-    return incident_story(incident, state, UTC)
+    return describe_incident(incident, state, UTC)
 
 
 def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
-    story = lab_story("too-many-requests-on-a-busy-machine")
-    assert (story.title, len(story.incident.outages)) == ("n1 was overloaded", 1)
-    assert "then slow or failing for at least" in story.impact.what
-    assert story.incident.writes_text == "Writes were slow or failed."
-    assert "Writes were possible again" not in story.text
-    assert story.incident.outage is not None
-    assert story.incident.outage.label == "writes stuck"
-    assert story.graphs == ("pending", "commit_rate")
+    description = lab_story("too-many-requests-on-a-busy-machine")
+    assert (description.title, len(description.incident.outages)) == ("n1 was overloaded", 1)
+    assert "then slow or failing for at least" in description.impact.what
+    assert description.incident.writes_text == "Writes were slow or failed."
+    assert "Writes were possible again" not in description.text
+    assert description.incident.outage is not None
+    assert description.incident.outage.label == "writes stuck"
+    assert description.graphs == ("pending", "commit_rate")
 
 
 def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
-    story = lab_story("slow-links")
-    assert story.marks[0][1:] == ("First seen;", "it may have begun earlier")
-    assert story.duration.startswith("for at least")
-    assert "between the members" in story.steps[0].what
-    assert story.impact.what.startswith("Slow for")
+    description = lab_story("slow-links")
+    assert description.marks[0][1:] == ("First seen;", "it may have begun earlier")
+    assert description.duration.startswith("for at least")
+    assert "between the members" in description.steps[0].what
+    assert description.impact.what.startswith("Slow for")
 
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
-    story = lab_story("single-killed")
-    assert story.marks[0][1:] == ("n1 stopped responding", "around this time")
-    assert "firewall" not in story.text
+    description = lab_story("single-killed")
+    assert description.marks[0][1:] == ("n1 stopped responding", "around this time")
+    assert "firewall" not in description.text
 
 
 def test_new_learner_is_called_a_learner() -> None:
@@ -231,25 +239,27 @@ def test_new_learner_is_called_a_learner() -> None:
 @pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
 def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
     repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
-    (story,) = recorded_stories(name)
-    assert story.incident.slow_s < repair_s + 2
-    assert (story.incident.faults[0].until_ns or story.span_ns[1]) - story.span_ns[0] < (repair_s + 2) * NS
+    (description,) = recorded_descriptions(name)
+    assert description.incident.slow_s < repair_s + 2
+    assert (description.incident.faults[0].until_ns or description.span_ns[1]) - description.span_ns[0] < (
+        repair_s + 2
+    ) * NS
 
 
 def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
-    (story,) = recorded_stories("crash-loop")
-    assert story.incident.main.detail == "7 restarts"
-    assert "restarted 7 times" in story.evidence[0].what
+    (description,) = recorded_descriptions("crash-loop")
+    assert description.incident.main.detail == "7 restarts"
+    assert "restarted 7 times" in description.evidence[0].what
 
 
 def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
     _truth, (killed,), state = lab_incidents("followers-cut")
-    story = incident_story(killed, replace(state, open_incidents=()), UTC, state.now_ns)
-    assert story.impact.what == f"Stopped{state.outages[-1].for_text}."
+    description = describe_incident(killed, replace(state, open_incidents=()), UTC, state.now_ns)
+    assert description.impact.what == f"Stopped{state.outages[-1].for_text}."
 
 
 def test_timeline_of_a_replaced_member_has_each_change() -> None:
-    removed, added = recorded_stories("replace-member")[0].marks
+    removed, added = recorded_descriptions("replace-member")[0].marks
     assert (removed.what, added.what) == ("n2 was removed", "n2 was added")
     assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
 
@@ -261,13 +271,13 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
     assert first.reachability is Reachability.UNREACHABLE
 
 
-def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> None:
+def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
-    story = incident_story(incident, state, UTC)
-    assert (story.title, story.duration) == ("Large reads strained n2, then n2 was stopped", "")
-    assert [mark.what.split(" for ")[0] for mark in story.marks] == ["Large reads strained n2", "n2 was stopped"]
-    assert "memory" in story.graphs
-    assert any("Find the client" in step.what for step in story.steps)
+    description = describe_incident(incident, state, UTC)
+    assert (description.title, description.duration) == ("Large reads strained n2, then n2 was stopped", "")
+    assert [mark.what.split(" for ")[0] for mark in description.marks] == ["Large reads strained n2", "n2 was stopped"]
+    assert "memory" in description.graphs
+    assert any("Find the client" in step.what for step in description.steps)
 
 
 def test_lasting_incident_has_one_duration_that_only_grows() -> None:
@@ -278,5 +288,5 @@ def test_lasting_incident_has_one_duration_that_only_grows() -> None:
             if state.health.headline.endswith("frozen") and incident.cause == "frozen":
                 seen.add(headline_since_ns(state, state.health))
                 so_far = f"({length_text(incident.main.since_ns, state.now_ns)} so far)"
-                assert (seen, incident_story(incident, state, UTC).duration) == ({incident.main.since_ns}, so_far)
+                assert (seen, describe_incident(incident, state, UTC).duration) == ({incident.main.since_ns}, so_far)
     assert seen

@@ -8,7 +8,7 @@ import pytest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.qt.event_rows import JournalWorker, OpenFile, Priority
+from helios_desktop.qt.worker import JournalWorker, OpenFile, Priority
 from tests.qt.recorded import Recording
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import QCoreApplication, QObject
 
-from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
+from helios_desktop.qt.playback.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
 from tests.qt.recordings import Until, begin, go_on
 from tests.systems import removes_open_file
 
