@@ -193,7 +193,9 @@ _MESSAGES: Final = (
 )
 """In the order of the documented API, which is also that of the switches."""
 MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
-SUBSCRIPTIONS: Final = {one.topic: one for message in _MESSAGES if (one := message.subscription)}
+SUBSCRIPTIONS: Final = {
+    message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription
+}
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
 PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
 """The bodies that report a change."""

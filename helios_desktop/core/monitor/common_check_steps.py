@@ -13,7 +13,7 @@ from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.messages import Malformed, ServerError, Status
-from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
+from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural, sorted_names
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
@@ -356,10 +356,12 @@ class MemberChecks:
             return ok("Found. They show the disk, the database and the links between members.")
         port = session.endpoint.metrics_port
         where = f"on port {port}" if port else "on the usual ports"
+        lacks_session = session.observer.report.lacks_ssh_session
         return note(
-            f"No metrics {'over SSH' if session.observer.report.lacks_ssh_session else where}, so the disk, the "
+            f"No metrics {'over SSH' if lacks_session else where}, so the disk, the "
             "database's quota and the links between members are unknown.",
             adviser_of([session.observer]).missing_metrics(session.observer),
+            diagnosis=Diagnosis.SSH_SESSION_LIMIT if lacks_session else Diagnosis.NONE,
         )
 
 

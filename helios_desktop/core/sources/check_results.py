@@ -117,9 +117,9 @@ def skipped(text: str) -> Verdict:
     return Verdict(Outcome.SKIPPED, text)
 
 
-def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
+def note(text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diagnosis = Diagnosis.NONE) -> Verdict:
     """Return a warning."""
-    return Verdict(Outcome.NOTE, text, advice, cause)
+    return Verdict(Outcome.NOTE, text, advice, cause, diagnosis=diagnosis)
 
 
 def failed(failure: Failure, server: str = SERVER) -> Verdict:

@@ -1,4 +1,4 @@
-"""The readers of all sources. The pure parts use this table, since `registry.py` also has what connects."""
+"""The readers of all sources. The pure parts use this table, and not `registry.py`, which also has what connects."""
 
 from typing import Any, Final
 

@@ -49,7 +49,7 @@ def is_message(observation: Observation) -> bool:
 
 def source_of_scheme(scheme: str) -> LiveSource | None:
     """Return the source that has a scheme of its own, such as `etcd`, or `etcds` for TLS; otherwise None."""
-    source = LIVE_SOURCES.get(scheme.lower().removesuffix("s"))
+    source = LIVE_SOURCES.get(scheme.lower()) or LIVE_SOURCES.get(scheme.lower().removesuffix("s"))
     return None if source is HELIOS else source
 
 

@@ -185,7 +185,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckRe
 
 
 def _note(address: Address, result: CheckResult, servers: int) -> str:
-    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_advice(result)}".rstrip()
+    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_advice(result, address)}".rstrip()
 
 
 def _ready(check: ClusterCheck) -> CheckSummary:
@@ -240,7 +240,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     )
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
     title = "Jump host does not respond" if is_at_jump_host else _short_title(failure, title)
-    summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
+    summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure, address), field=field)
     if summary.field in {"username", "password"} and config.credentials.is_anonymous:
         if failure.cause is Cause.BAD_CREDENTIALS:
             user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
@@ -277,10 +277,10 @@ def _field_of(failure: CheckResult, address: Address) -> str:
             return "address"
 
 
-def _advice(result: CheckResult) -> str:
+def _advice(result: CheckResult, address: Address) -> str:
     """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
-    if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
-        advice = result.advice.replace("Connect with ssh://", "Choose etcd over SSH")
-        return advice.replace("with --metrics-port", "as the metrics port")
+    if (result.step, result.outcome, result.diagnosis) == (CheckStep.METRICS, Outcome.NOTE, Diagnosis.NONE):
+        step = "Start" if address.is_ssh else "Choose etcd over SSH, or start"
+        return f"{step} etcd with --listen-metrics-urls and specify that port as the metrics port."
     own = _ADVICE_BY_CAUSE.get(result.cause) if result.diagnosis is Diagnosis.NONE else _ADVICE.get(result.diagnosis)
     return re.sub(r"`([^`]*)`", r"“\1”", own if own and result.title else result.advice)

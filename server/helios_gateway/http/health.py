@@ -46,7 +46,9 @@ class GatewayHealth:
         The arguments are for further checks: those to ignore, and whether lines can have names and addresses.
         """
         reason = self._why_not_serving()
-        if not reason and not all(any(map(one.is_running, one.members())) for one in self._watched.values()):
+        if not reason and not all(
+            any(map(cluster.is_running, cluster.members())) for cluster in self._watched.values()
+        ):
             reason = "No node of the cluster is running"
         return not reason, [reason] if reason else []
 
