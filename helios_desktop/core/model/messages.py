@@ -1,6 +1,6 @@
 """The bodies of all messages that a gateway sends (guide, "Message Types" and "Server Message Types").
 
-Each type has the documented fields. If the Go gateway uses others (wire.md §3 and §4), these are optional fields of
+Each type has the documented fields. If the Go gateway uses others (wire.md §3), these are optional fields of
 the same type, and the documented ones are filled from them when a message is decoded. None means unknown. It is left
 out when a message is encoded, so a gateway that sets only the documented fields sends exactly these.
 
@@ -97,7 +97,7 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.1)."""
+    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.5)."""
 
     count: BoundedInt
     avg_value_ms: float
@@ -459,7 +459,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     custom_metrics: MetricsTable | None = None
 
     def flattened(self) -> "Status":
-        """Return the status with the documented flat fields filled from the Go gateway's nested ones (wire.md §4)."""
+        """Return the status with the documented fields filled from the Go gateway's nested ones (wire.md §3.1)."""
         node, indices, snapshot = self.node, self.indices, self.snapshot
         if node is None:
             return self

@@ -1,6 +1,6 @@
 """The OpenAPI 3.1 document of the HTTP API, created from the types of the request and response bodies.
 
-The protocol has no types for responses that our own client does not read (wire.md §5), so they are declared here.
+The protocol has no types for responses that our own client does not read, so they are declared here.
 """
 
 import re

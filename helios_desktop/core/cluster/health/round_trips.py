@@ -1,7 +1,7 @@
 """How well the leader's requests to its followers work.
 
 The counters of a leader cover its whole life, so only their difference between two reports says something about the
-present. Its times cover the last hundred requests (wire.md §9), so they cannot be combined with the counters.
+present. Its times cover the last hundred requests (wire.md §3.5), so they cannot be combined with the counters.
 """
 
 import math

@@ -1,5 +1,7 @@
 """Helios gateways, over WebSocket and REST.
 
+Comments cite "the guide", which `docs/reference/protocol.md` introduces, and `docs/contributing/wire.md`.
+
 aiohttp takes 0.2 s to import, so whatever connects is imported when it is needed: after the window has been painted.
 """
 

@@ -1,4 +1,4 @@
-"""Messages of both APIs, with parts that are missing, empty or of a wrong type (wire.md §3, §4 and §6)."""
+"""Messages of both APIs, with parts that are missing, empty or of a wrong type (wire.md §3 and §6)."""
 
 import json
 from pathlib import Path
