@@ -59,10 +59,22 @@ def test_references_to_the_wire_contract_are_valid() -> None:
     sections = set(re.findall(r"^#+ (§[\d.]+) ", contract, re.MULTILINE))
     root = DOCS.parent
     text = "".join(
-        path.read_text("utf-8") for top in ("helios_desktop", "server") for path in (root / top).rglob("*.py")
+        path.read_text("utf-8") for top in ("helios_desktop", "server", "tests") for path in (root / top).rglob("*.py")
     )
     cited = {
         number for after in re.findall(r"wire\.md(.{0,40})", text) for number in re.findall(r"§\d(?:\.\d)?", after)
     }
     assert len(cited) > 5
     assert cited <= sections
+
+
+@pytest.mark.parametrize("name", ["architecture", "window", "wire"])
+def test_paths_and_names_in_the_pages_for_contributors_exist(name: str) -> None:
+    paths = [path for top in ("helios_desktop", "server", "tests") for path in (DOCS.parent / top).rglob("*")]
+    known_paths = "".join(f"{path.as_posix()}/\n" for path in paths)
+    words = {word for path in paths if path.suffix == ".py" for word in re.findall(r"\w+", path.read_text("utf-8"))}
+    quoted = re.findall(r"`([^`]+)`", (DOCS / f"contributing/{name}.md").read_text("utf-8"))
+    cited_paths = [text for text in quoted if re.fullmatch(r"\w[\w/]*(/\w*|\.py)", text)]
+    assert cited_paths
+    assert [text for text in cited_paths if f"/{text.rstrip('/')}/" not in known_paths] == []
+    assert [text for text in quoted if text.isidentifier() and text not in words] == []

@@ -1,1 +1,1 @@
-"""Colours, sizes, icons and the style sheet. No other folder defines any."""
+"""Colours, fonts, icons, the style sheet, and the sizes that several panels share."""

@@ -1,4 +1,4 @@
-"""Rule 13: production looks different, and the word that says so can be read on whatever colour the user gives it."""
+"""Production looks different, and the word that says so can be read on whatever colour the user gives it."""
 
 import pytest
 from hypothesis import given
