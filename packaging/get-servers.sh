@@ -46,6 +46,6 @@ status=0
 rm -rf "$build/download"
 get "forky trixie" etcd usr/bin/etcd etcd-server etcd-client
 get trixie nats usr/sbin/nats-server nats-server
-get trixie prometheus usr/bin/prometheus prometheus promtool prometheus-alertmanager
+get trixie prometheus usr/bin/prometheus prometheus promtool
 rm -rf "$build/download"
 exit $status

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Tests the packages in dist/: each is installed into a clean Debian, run, upgraded from an older version, and removed.
-# Called by `python -m tests.tools check-packages`, as root. PARTS selects what is tested; the last lines of this file list them.
+# Run it as root. PARTS selects what is tested; the last lines of this file list them.
 #
 # It runs in its own mount and process namespaces, so that all mounts and processes end with it.
 set -euo pipefail

@@ -1,4 +1,4 @@
-"""How many random examples a test tries: few in the suite, a hundred times as many for the tool `fuzz`."""
+"""How many random examples a test tries: few in the suite, a hundred times as many with `HELIOS_FUZZ=1`."""
 
 import os
 from typing import Final

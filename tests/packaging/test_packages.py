@@ -1,4 +1,4 @@
-"""The files of the packages match the program. `tests.tools check-packages` tests the packages themselves."""
+"""The files of the packages match the program. `packaging/test-packages.sh` tests the packages themselves."""
 
 import re
 import shlex

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
-IS_FULL = bool(os.environ.get("HELIOS_HOSTILE"))
-"""`tests.tools attack-gateway`: every attack in its whole size. Without it each runs small, for `make check`."""
+from tests.examples import IS_FUZZING
+
 _TOKEN_S = 600.0
 _QUICK = {
     # On a busy machine, a client of the suite may take more than a second from its connection to its first request.
@@ -25,8 +25,8 @@ _QUICK = {
 
 
 def size(full: int, small: int) -> int:
-    """How many of something an attack makes."""
-    return full if IS_FULL else small
+    """Return the size of an attack: `full` with `HELIOS_FUZZ=1`, and otherwise `small`."""
+    return full if IS_FUZZING else small
 
 
 @dataclass(frozen=True)

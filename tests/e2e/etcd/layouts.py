@@ -1,7 +1,5 @@
 """Rebuilds the files and ports of each distribution with real etcd, and checks that the program finds all members.
 
-`tests.tools check-distributions` prints the table.
-
 Each layout has network, mount and process namespaces and a root folder of its own, so it can use the real paths and
 ports. Member N is the machine 10.0.0.N, and the program runs on the first one. What the others serve on their own
 loopback interface is out of its reach.
@@ -291,21 +289,5 @@ def _build_and_check(layout: Layout, root: Path) -> None:
             member.wait()
 
 
-def _main(arguments: Sequence[str]) -> int:
-    if arguments:
-        _build_and_check(next(one for one in LAYOUTS if one.name == arguments[0]), Path(arguments[1]))
-        return 0
-    codes = []
-    for layout in LAYOUTS:
-        done = run(layout)
-        codes.append(done.returncode)
-        print(
-            f"{layout.name:40} {done.stdout.strip()}",
-            *([f"WRONG\n{done.stderr}"] if done.returncode else ()),
-            flush=True,
-        )
-    return int(any(codes))
-
-
 if __name__ == "__main__":
-    sys.exit(_main(sys.argv[1:]))
+    _build_and_check(next(layout for layout in LAYOUTS if layout.name == sys.argv[1]), Path(sys.argv[2]))

@@ -1,10 +1,11 @@
-"""Where etcdctl works, `helios-desktop etcd` finds all members. `layouts.py` can run more of them."""
+"""Where etcdctl works, `helios-desktop etcd` finds all members. `HELIOS_FUZZ=1` runs all layouts."""
 
 import subprocess
 
 import pytest
 
 from tests.e2e.etcd.layouts import ETCDCTL, LAYOUTS, UNSHARE, Layout, run
+from tests.examples import IS_FUZZING
 from tests.programs import missing, needs, skip_unless_ci
 
 pytestmark = pytest.mark.real_server
@@ -19,9 +20,10 @@ def _can_build(etcd_version: str) -> None:
         pytest.skip("this needs Linux with user namespaces")
 
 
+@pytest.mark.fuzz
 @needs("ip", "unshare")
 @pytest.mark.usefixtures("_can_build")
-@pytest.mark.parametrize("layout", [one for one in LAYOUTS if one.is_quick], ids=lambda one: one.name)
+@pytest.mark.parametrize("layout", [one for one in LAYOUTS if one.is_quick or IS_FUZZING], ids=lambda one: one.name)
 def test_local_cluster_is_found(layout: Layout) -> None:
     done = run(layout)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -90,7 +90,7 @@ class Member:
             issue(lab.authority, self.name, self.ip, lab.certificates_expire)
             issue(lab.authority, f"{self.name}-peer", self.ip)
         if lab.layout:
-            self.node = Server(self.name, self.name, lab.laptop, lab.folder)
+            self.node = Server(self.name, self.name, lab.laptop)
             self._install(lab.layout)
 
     def _install(self, layout: Layout) -> None:
@@ -103,8 +103,6 @@ class Member:
         ):
             self.node.write(f"{layout.folder}/{name}", content.bytes().decode(), 0o600)
         self.node.path(layout.folder).chmod(0o700)
-        if etcdctl := find_program("etcdctl"):
-            shell(f"install '{etcdctl}' {self.node.path('/usr/local/bin')}")
         pod_log = f"/var/log/pods/kube-system_etcd-{self.name}_0/etcd/0.log"
         self.node.write(pod_log, "", 0o640)
         self.lab.background(self._copy_log(pod_log))
@@ -196,7 +194,6 @@ class Lab:
     """
 
     laptop: Laptop
-    jump: Server
 
     def __init__(self, folder: Path, http: aiohttp.ClientSession, layout: Layout | None) -> None:
         self.program = find_program("etcd")
@@ -230,7 +227,7 @@ class Lab:
         self.tls.load_cert_chain(PKI / "client.crt", PKI / "client.key")
         if layout:
             self.laptop = Laptop(folder)
-            self.jump = Server("jump", MONITOR, self.laptop, folder)
+            self.jump = Server("jump", MONITOR, self.laptop)
 
     # The truth
 

@@ -1,17 +1,14 @@
 """Machines as people run them: nodes with OpenSSH and sudo, a jump host, and a laptop that reaches only the jump host.
 
-Each has the files of this machine under an overlay in memory. So it has its own users and configuration, sees nothing
-of the others, and all that was written on it is in one folder.
+Each has the files of this machine under an overlay in memory. So it has its own users and configuration, and sees
+nothing of the others.
 """
 
-import contextlib
 import os
 import shlex
-import socket
 import subprocess
 import sys
-import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -20,8 +17,6 @@ from tests.tools.lab.network import JUMP_ADDRESS, LAPTOP, MONITOR, PRIVATE, add_
 PROJECT: Final = Path(__file__).parents[3]
 SSHD: Final = "/usr/sbin/sshd"
 PROGRAMS: Final = (SSHD, "ssh", "ssh-keygen", "sudo", "openssl")
-PASSWORD: Final = "lab-password"
-"""Of all users, and the passphrase of the laptop's second key."""
 
 
 class Layout(NamedTuple):
@@ -45,13 +40,10 @@ LAYOUTS: Final = {
     ),
 }
 
-USERS: Final = {"admin": 61001, "careful": 61002, "keyless": 61003, "guest": 61004}
-"""The users of a server, and their ids. All but `keyless` accept the laptop's keys; `_SUDOERS` has their rights."""
-_SUDOERS: Final = """Defaults env_reset, use_pty, log_input, log_output, !compress_io
+_SUDOERS: Final = """Defaults env_reset, use_pty
 Defaults secure_path=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 root ALL=(ALL) ALL
-admin, keyless ALL=(ALL) NOPASSWD: ALL
-careful ALL=(ALL) ALL
+admin ALL=(ALL) NOPASSWD: ALL
 """
 _SSHD_CONFIG: Final = """HostKey /etc/ssh/lab_key
 UsePAM yes
@@ -59,16 +51,17 @@ KbdInteractiveAuthentication no
 AcceptEnv LANG LC_*
 """
 _OWNER: Final = 61000
+_ADMIN: Final = 61001
 _HOME: Final = "/home/me"
 
 
 class Machine:
-    """The files and processes of a host. `root` is its `/`, and `written` has all that differs from this machine."""
+    """The files and processes of a host. `root` is its `/`."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         folder = PRIVATE / "machines" / name
-        self.root, self.written = folder / "root", folder / "written"
+        self.root = folder / "root"
         shell(f"""umask 022; mkdir -p {folder}; cd {folder}; mkdir root written work
             mount -t overlay -o lowerdir=/,upperdir=written,workdir=work overlay root
             mount -t tmpfs -o mode=755 tmpfs {self.root}/dev; cd {self.root}/dev
@@ -96,27 +89,13 @@ class Machine:
         with self.path(inside).open("a") as file:
             file.write(text)
 
-    def add_user(self, name: str, number: int, password_hash: str) -> None:
+    def add_user(self, name: str, number: int) -> None:
         """Create a user, with a group and a home."""
         self.append("/etc/passwd", f"{name}:x:{number}:{number}::/home/{name}:/bin/bash\n")
         self.append("/etc/group", f"{name}:x:{number}:\n")
-        self.append("/etc/shadow", f"{name}:{password_hash}:20000::::::\n")
+        self.append("/etc/shadow", f"{name}:*:20000::::::\n")
         home = self.path(f"/home/{name}")
         shell(f"rm -rf {home}; install -d -m 700 -o {number} -g {number} {home} {home}/.ssh")
-
-    def processes(self) -> dict[int, str]:
-        """Return the command lines of its processes, by their id in the lab."""
-        found = {}
-        for folder in Path("/proc").glob("[0-9]*"):
-            with contextlib.suppress(OSError):  # it has ended
-                if (folder / "root").samefile(self.root):
-                    found[int(folder.name)] = (folder / "cmdline").read_text(errors="replace").replace("\0", " ")
-        return found
-
-    def files(self) -> Iterator[Path]:
-        """Return the files, sockets and empty folders that were created or changed on it, as paths on the machine."""
-        leaves = (path for path in self.written.rglob("*") if not path.is_dir() or not any(path.glob("*")))
-        return ("/" / path.relative_to(self.written) for path in leaves)
 
 
 class Laptop(Machine):
@@ -128,7 +107,7 @@ class Laptop(Machine):
     def __init__(self, folder: Path) -> None:
         super().__init__(LAPTOP)
         add_laptop()
-        self.add_user("me", _OWNER, "*")
+        self.add_user("me", _OWNER)
         os.chown(folder, _OWNER, _OWNER)
         # The user cannot write the compiled modules, and would compile them at each start.
         subprocess.run([sys.executable, "-m", "compileall", "-q", PROJECT / "helios_desktop"], check=True)
@@ -136,9 +115,9 @@ class Laptop(Machine):
             self._show(Path(needed))
         keys = self.path(f"{_HOME}/.ssh")
         shell(f"""mount -t proc -o hidepid=2 proc {self.root}/proc; cd {keys}
-            ssh-keygen -q -t ed25519 -N '' -f id_ed25519; ssh-keygen -q -t ed25519 -N {PASSWORD} -f locked
+            ssh-keygen -q -t ed25519 -N '' -f id_ed25519
             touch config known_hosts; chown {_OWNER}:{_OWNER} *""")
-        self.public_keys = "".join(path.read_text() for path in keys.glob("*.pub"))
+        self.public_key = (keys / "id_ed25519.pub").read_text()
 
     def _show(self, folder: Path) -> None:
         """Make a folder of this machine visible, also if it is in root's home or on another file system."""
@@ -152,10 +131,6 @@ class Laptop(Machine):
         """Create or replace a file in the user's home."""
         self.write(f"{_HOME}/{name}", text, 0o600, _OWNER)
         shell(f"chown -R {_OWNER}:{_OWNER} {self.path(_HOME)}")
-
-    def read_own(self, name: str) -> str:
-        """Return a file of the user's home."""
-        return self.path(f"{_HOME}/{name}").read_text()
 
     def learn(self, server: "Server", address: str) -> None:
         """Give a server its alias, and accept its host key."""
@@ -172,38 +147,20 @@ class Laptop(Machine):
 
 
 class Server(Machine):
-    """A machine with sshd and `USERS`, in the network of `host`. What it sends to syslog is appended to `auth_log`."""
+    """A machine with sshd and the user `admin`, in the network of `host`."""
 
     _boot: subprocess.Popen[bytes]
 
-    def __init__(self, name: str, host: str, laptop: Laptop, folder: Path) -> None:
+    def __init__(self, name: str, host: str, laptop: Laptop) -> None:
         super().__init__(name)
         self._host = host
-        self.auth_log = folder / f"{name}.auth.log"
-        self.auth_log.touch()
-        password_hash = subprocess.check_output(["openssl", "passwd", "-6", PASSWORD], text=True).strip()
-        for user, number in USERS.items():
-            self.add_user(user, number, password_hash)
-            if user != "keyless":
-                self.write(f"/home/{user}/.ssh/authorized_keys", laptop.public_keys, 0o600, number)
+        self.add_user("admin", _ADMIN)
+        self.write("/home/admin/.ssh/authorized_keys", laptop.public_key, 0o600, _ADMIN)
         self.write("/etc/sudoers", _SUDOERS, 0o440)
         self.write("/etc/ssh/sshd_config", _SSHD_CONFIG)
         shell(f"mkdir -p {self.root}/run/sshd; ssh-keygen -q -t ed25519 -N '' -f {self.root}/etc/ssh/lab_key")
         laptop.learn(self, JUMP_ADDRESS if host == MONITOR else address_of(host))
-        syslog = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        syslog.bind(str(self.path("/dev/log")))
-        self.path("/dev/log").chmod(0o666)
-        threading.Thread(target=self._keep_log, args=[syslog], daemon=True).start()
         self.power_on()
-
-    def _keep_log(self, syslog: socket.socket) -> None:
-        with self.auth_log.open("ab", buffering=0) as file:
-            while True:
-                file.write(syslog.recv(65536).rstrip(b"\0\n") + b"\n")
-
-    def log_lines(self) -> list[str]:
-        """Return its auth log."""
-        return self.auth_log.read_text(errors="replace").splitlines()
 
     def power_on(self) -> None:
         """Start sshd as the first process of a PID namespace, so that all others end with it."""

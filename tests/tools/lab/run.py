@@ -33,14 +33,8 @@ def require_programs(*, over_ssh: bool, with_etcd: bool = True) -> None:
         sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")
 
 
-def isolated(module: str, *arguments: object) -> list[str]:
-    """Return the command that runs a module in private namespaces."""
-    unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    return [*unshare, "env", f"{_ISOLATED}=1", sys.executable, "-m", module, *map(str, arguments)]
-
-
 def is_isolated() -> bool:
-    """Return whether this process was started by `isolated`. The first process of a container was not."""
+    """Return whether this process was started by `run_isolated`. The first process of a container was not."""
     return os.getpid() == 1 and _ISOLATED in os.environ
 
 
@@ -49,7 +43,9 @@ def run_isolated(module: str, folder: Path, *arguments: object) -> str:
     folder.mkdir(parents=True)
     log = folder / "lab.log"
     with log.open("w") as out:
-        command = isolated(module, folder.resolve(), *arguments)
+        unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+        program = [sys.executable, "-m", module, str(folder.resolve()), *map(str, arguments)]
+        command = [*unshare, "env", f"{_ISOLATED}=1", *program]
         code = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out).returncode
     return (log.read_text().strip().rpartition("\n")[2] or f"exit code {code}") if code else ""
 

@@ -1,6 +1,6 @@
 """Any input can be decoded to a value, and invalid parts do not affect valid ones.
 
-`tests.tools fuzz` tries 120 000 messages; `make test` a few hundred, always the same.
+`HELIOS_FUZZ=1` tries 120 000 messages; `make test` a few hundred, always the same.
 """
 
 import json

@@ -88,6 +88,20 @@ async def prepared(endpoint: Endpoint) -> AsyncIterator[SshRoute]:
 
 
 @pytest.mark.real_server
+async def test_private_key_never_leaves_the_node(laptop: Laptop) -> None:
+    node = install(laptop.add_node("cp1"))
+    logs = node.folder / "sudo-io"
+    node.configure_sudo(f"Defaults log_output, !compress_io, iolog_dir={logs}", "admin ALL=(ALL) NOPASSWD: ALL")
+    async with serving() as member, session_with(endpoint_of(member)) as watched:
+        await watched.until(lambda: watched.has_metrics)
+        await watched.until(lambda: any(seen.source == CERTIFICATE for seen in watched.observations))
+    await until(lambda: not node.processes())
+    printed_by_root = b"".join(path.read_bytes() for path in logs.rglob("std*"))
+    assert KUBEADM[-1].encode() in printed_by_root, "the log lacks what the search for the key has printed"
+    assert CLIENT.private_key_pem.bytes().splitlines()[1] not in printed_by_root
+
+
+@pytest.mark.real_server
 async def test_calm_and_a_stopped_member_add_nothing_to_the_auth_log(laptop: Laptop) -> None:
     node = install(laptop.add_node("cp1"), layout=KUBESPRAY)
     node.configure_sshd("LogLevel VERBOSE")
