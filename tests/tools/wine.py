@@ -19,7 +19,7 @@ _PYTHON_VERSION: Final = "3.11"
 """For later versions the lock has Qt 6.12, which aborts in Wine 8."""
 _ICU_VERSION: Final = 78
 _PROGRAMS: Final = ("wine", "objdump", "ld", "xvfb-run", "xauth", "micromamba", "uv")
-_FOUR_USES: Final = ("tests/qt/app/test_four_uses.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling|DpiAwareness")
+_MAIN_TASKS: Final = ("tests/qt/app/test_main_tasks.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling|DpiAwareness")
 """Qt warns that Wine cannot scale per monitor."""
 _ON_SCREEN: Final = (
     *("xvfb-run", "--auto-servernum", "--server-args=-screen 0 1920x1200x24"),
@@ -87,7 +87,7 @@ def _pytest(qt_platform: str, *arguments: str) -> int:
 @click.command(context_settings={"ignore_unknown_options": True})
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 def main(arguments: tuple[str, ...]) -> None:
-    """Run the four uses in a real window, then the quick tests. With ARGUMENTS, only run pytest with them.
+    """Test launch, demo, connect and export in a real window, then run the quick tests. ARGUMENTS replace both.
 
     The first run installs about 2 GB into build/wine.
     """
@@ -99,8 +99,8 @@ def main(arguments: tuple[str, ...]) -> None:
     _install()
     # pytest keeps paths in the compiled files, so Linux must not get these.
     os.environ["PYTHONPYCACHEPREFIX"] = f"Z:{_FOLDER}/compiled"
-    four_uses = 0 if arguments else _pytest("windows", *_FOUR_USES)
-    sys.exit(_pytest("offscreen", *arguments) or four_uses)
+    main_tasks = 0 if arguments else _pytest("windows", *_MAIN_TASKS)
+    sys.exit(_pytest("offscreen", *arguments) or main_tasks)
 
 
 if __name__ == "__main__":

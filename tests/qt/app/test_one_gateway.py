@@ -18,7 +18,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from tests.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
-from tests.qt.app.test_four_uses import opened, plain, timeline
+from tests.qt.app.test_main_tasks import opened, plain, timeline
 from tests.qt.recordings import Until
 from tests.qt.user import click
 
