@@ -1,4 +1,4 @@
-"""Runs real etcd members under faults, and judges what the product says: `tests.tools lab`. See CONTRIBUTING.md."""
+"""Runs real etcd members under faults, and judges what the product says. See docs/contributing/labs.md."""
 
 import argparse
 import sys

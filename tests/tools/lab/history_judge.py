@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 from typing import Final
 
+from tests.tools.judging import checks
+from tests.tools.judging.statements import History, Period, Row
 from tests.tools.lab.declaration import Expected
-from tests.tools.lab.history import History, Period
-from tests.tools.lab.judge import GRACE_S, STOPPED_WITHIN_S, Claim, Row, SaidOutage, wrong_claims, wrong_outage
+from tests.tools.lab.judge import GRACE_S, STOPPED_WITHIN_S, wrong_claims, wrong_outage
 from tests.tools.lab.truth import Truth, gaps
 
 _LOST: Final = frozenset({"stopped", "crash_loop", "unreachable", "partitioned"})
@@ -18,6 +19,7 @@ def judge_history(truth: Truth, expected: Expected, history: History, slowdown: 
     return [
         *_wrong_faults(truth, expected, history),
         *_wrong_outages(truth, history, slowdown),
+        *(f"overlapping incidents: {times}" for times in checks.overlapping_incidents(history)),
         *_wrong_alerts(truth, expected, history, GRACE_S * slowdown),
     ]
 
@@ -54,29 +56,25 @@ def _wrong_faults(truth: Truth, expected: Expected, history: History) -> Iterato
     lost = {fault.node for fault in faults if fault.cause in _LOST}
     if len(lost) < expected.lost_members:
         yield f"the final incidents have {len(lost)} of {expected.lost_members} lost members"
-    claims = tuple(Claim(fault.cause, (fault.node,), fault.is_probable) for fault in faults)
+    claims = tuple(fault.claim for fault in faults)
     yield from wrong_claims(truth, expected, [Row(truth.end, "", "", findings=claims)])
 
 
 def _wrong_outages(truth: Truth, history: History, slowdown: int) -> Iterator[str]:
-    for true in _outages(truth, STOPPED_WITHIN_S * slowdown):
-        if not any(said.overlaps(true) for said in history.outages):
-            yield f"no final incident has the outage of {true.length_s:.1f} s"
+    for true in checks.absent_outages(history, _outages(truth, STOPPED_WITHIN_S * slowdown)):
+        yield f"no final incident has the outage of {true.length_s:.1f} s"
     for said in history.outages:
         if said.is_proved:
-            outage = SaidOutage(said.since, said.until, said.shortest_s, said.longest_s)
-            yield from wrong_outage(truth, outage, is_last=True)
+            yield from wrong_outage(truth, said, is_last=True)
 
 
 def _wrong_alerts(truth: Truth, expected: Expected, history: History, grace_s: int) -> Iterator[str]:
     due = expected.due_alert
     until = (truth.marks[-1].at if truth.marks[-1].phase == "repair" else truth.end) + grace_s
     # What was sent about an earlier step does not announce the fault itself, which begins at 0.
-    levels = {news.level for news in history.sent(0, until) if news.is_about_cluster or due == "no_data"}
-    if due not in ("none", "allowed") and not levels:
-        yield "no alert"
-    elif due == "critical" and due not in levels:
-        yield "no critical alert"
+    sent = [news for news in history.sent(0, until) if news.is_about_cluster or due == "no_data"]
+    if due not in ("none", "allowed") and not checks.is_alerted(sent, due):
+        yield "no critical alert" if sent else "no alert"
     may_be_critical = "critical" in (due, expected.level) or bool(_outages(truth, _CRITICAL_S))
     for news in history.sent():
         # A certificate is known to expire before it does.

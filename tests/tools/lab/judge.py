@@ -1,4 +1,4 @@
-"""Compares what a monitor said with the truth. It works on plain rows, and knows nothing of the product.
+"""Compares what a monitor said with the truth.
 
 A statement is false if the truth contradicts it throughout the last `WINDOW_S`, and no mark is younger than `GRACE_S`.
 Times are seconds since the fault began. For a monitor that polls less often, all limits are that many times as long.
@@ -6,10 +6,12 @@ Times are seconds since the fault began. For a monitor that polls less often, al
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from tests.tools.judging import checks
+from tests.tools.judging.statements import Period, Row, StatedOutage
 from tests.tools.lab.declaration import EFFECTS, Expected
 from tests.tools.lab.truth import Mark, Truth, Write, gaps
 
@@ -20,61 +22,6 @@ STOPPED_WITHIN_S: Final = 6
 LATE_VERDICT_WITHIN_S: Final = 8
 LATE_CAUSE_WITHIN_S: Final = 15
 _TAKES_NO_PART: Final = frozenset({"stopped", "frozen", "partitioned"})
-
-
-@dataclass(frozen=True)
-class Claim:
-    """A cause, and the members that are blamed for it."""
-
-    cause: str
-    nodes: tuple[str, ...] = ()
-    is_probable: bool = False
-
-
-@dataclass(frozen=True)
-class SaidOutage:
-    """An outage that is called proved, between `since` and `until`. The upper ends are `inf` if it lasts."""
-
-    since: float
-    until: float
-    shortest_s: float
-    longest_s: float
-
-
-@dataclass(frozen=True)
-class SaidIncident:
-    """An incident at one time. `key` stays the same while the rest changes."""
-
-    key: object
-    claim: Claim
-    sentence: str = ""
-    is_over: bool = False
-    is_planned: bool = False
-    outage: SaidOutage | None = None
-    faults: tuple[Claim, ...] = ()
-
-
-@dataclass(frozen=True)
-class Row:
-    """What a monitor said in one second.
-
-    members:   the reachability of each
-    incidents: those that changed since the last row, then those that are open
-    """
-
-    at: float
-    level: str
-    writes: str
-    text: str = ""
-    leader: str | None = None
-    members: Mapping[str, str] = field(default_factory=dict)
-    findings: tuple[Claim, ...] = ()
-    incidents: tuple[SaidIncident, ...] = ()
-
-    @property
-    def claims(self) -> list[Claim]:
-        """The causes of its findings and incidents."""
-        return [*self.findings, *(claim for incident in self.incidents for claim in (incident.claim, *incident.faults))]
 
 
 @dataclass
@@ -160,7 +107,6 @@ def false_statements(truth: Truth, expected: Expected, row: Row, started: float,
         works = not may_be_critical
     else:
         works = _is_steady(recent, row.at, window_s) or (bool(recent) and all(write.is_fast for write in recent))
-    yield from _false_about_writes(truth, expected, row, started, window_s, works=works)
     taking = {write.node for write in recent if not write.error}
     failing = {write.node for write in recent} - taking
     if row.level == "healthy" and (failing or (truth.period_s is None and not works)):
@@ -171,39 +117,36 @@ def false_statements(truth: Truth, expected: Expected, row: Row, started: float,
         yield "degraded while nothing is wrong"
     if row.leader is not None and row.leader not in recent_leaders(truth, expected, row.at, window_s):
         yield f"{row.leader} is leader"
-    for node, reachability in row.members.items():
-        is_well = node in taking and all(write.is_fast for write in recent if write.node == node)
-        is_out = node in failing and node in mark.blamed and _TAKES_NO_PART.issuperset(expected.causes)
-        if reachability in ("unreachable", "partitioned") and is_well and node not in mark.suspects:
-            yield f"{node} is {reachability}"
-        if reachability == "reachable" and is_out:
-            yield f"{node} is reachable"
+    yield from checks.false_statements(
+        row,
+        is_writes_false=_is_false_about_writes(truth, expected, row, started, window_s, works=works),
+        up=taking - {write.node for write in recent if not write.is_fast} - mark.suspects,
+        down=failing.intersection(mark.blamed) if _TAKES_NO_PART.issuperset(expected.causes) else (),
+    )
 
 
-def _false_about_writes(
+def _is_false_about_writes(
     truth: Truth, expected: Expected, row: Row, started: float, window_s: int, *, works: bool
-) -> Iterator[str]:
+) -> bool:
     recent = _writes_before(truth, row.at, window_s)
     match row.writes:
         case "working":
-            is_false = not any(write.is_fast for write in recent) and (bool(recent) or truth.period_s is None)
+            return not any(write.is_fast for write in recent) and (bool(recent) or truth.period_s is None)
         case "slow" if recent and all(write.error for write in recent):
             # An overloaded member still applies the writes whose clients have given up.
-            is_false = "overload" not in expected.causes
+            return "overload" not in expected.causes
         case "slow":
             # Between rare writes, the last one counts.
             last = recent or [write for write in truth.writes if write.began <= row.at][-1:]
-            is_false = all(not write.error and write.took_s < 0.1 for write in last)
+            return all(not write.error and write.took_s < 0.1 for write in last)
         case "stopped":
             # If no write of the whole run has failed, they were at worst slow.
-            is_false = works or (bool(truth.writes) and not any(write.error for write in truth.writes))
+            return works or (bool(truth.writes) and not any(write.error for write in truth.writes))
         case "idle":
             # Of rare writes, a monitor that has just started may not have seen one.
-            is_false = bool(recent) and works and (_is_steady(recent, row.at, window_s) or row.at - started > window_s)
+            return bool(recent) and works and (_is_steady(recent, row.at, window_s) or row.at - started > window_s)
         case _:
-            is_false = False
-    if is_false:
-        yield f"writes are {row.writes}"
+            return False
 
 
 def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
@@ -226,15 +169,15 @@ def wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Itera
     allowed = {*expected.causes, *expected.alternatives, *expected.side_effects}
     members = {write.node for write in truth.writes} | {node for row in rows for node in row.members}
     for row in rows:
-        innocent = members.difference(*(mark.suspects for mark in truth.marks if mark.at <= row.at))
+        suspects = {node for mark in truth.marks if mark.at <= row.at for node in mark.suspects}
         for claim in row.claims:
             if claim.cause in EFFECTS:
                 continue
-            if claim.cause not in allowed and not claim.is_probable:
+            if checks.is_wrong_cause(claim, allowed):
                 yield f"wrong cause {claim.cause}"
             # A member that was added has only an id until it starts.
-            for node in sorted(innocent.intersection(claim.nodes)):
-                if node.startswith("n") or not expected.is_planned:
+            for node in checks.healthy_members_blamed(claim, suspects):
+                if node in members and (node.startswith("n") or not expected.is_planned):
                     yield f"wrong member {node} ({claim.cause})"
 
 
@@ -256,13 +199,12 @@ def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row], grac
                 yield from wrong_outage(truth, incident.outage, is_last=incident is last[incident.key])
 
 
-def wrong_outage(truth: Truth, outage: SaidOutage, *, is_last: bool) -> Iterator[str]:
+def wrong_outage(truth: Truth, outage: StatedOutage, *, is_last: bool) -> Iterator[str]:
     """Yield if its range misses the truth. One that lasts is judged by its last value, which is the largest."""
     if truth.period_s is None or (outage.longest_s == math.inf and not is_last):
         return
-    overlapping = [until - since for since, until in gaps(truth) if since < outage.until and until > outage.since]
-    true_s = max(overlapping, default=0)
-    if not outage.shortest_s - truth.period_s <= true_s <= outage.longest_s + truth.period_s:
+    pauses = (Period(*gap) for gap in gaps(truth))
+    if (true_s := checks.missed_length_s(outage, pauses, truth.period_s, may_join=False)) is not None:
         yield f"an outage of {true_s:.1f} s is called {outage.shortest_s:.1f} to {outage.longest_s:.1f} s"
 
 

@@ -12,8 +12,9 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.recordings.importing import import_logs
+from tests.tools.judging.statements import Row, StatedIncident, StatedOutage
 from tests.tools.lab.declaration import EFFECTS, Expected
-from tests.tools.lab.judge import WINDOW_S, Row, SaidIncident, SaidOutage, recent_leaders, wrong_claims, wrong_outage
+from tests.tools.lab.judge import WINDOW_S, recent_leaders, wrong_claims, wrong_outage
 from tests.tools.lab.replay import read_observations, replay
 from tests.tools.lab.truth import Truth
 
@@ -33,7 +34,7 @@ class LogScore:
 class _Span:
     """The last version of an incident, and from when to when it was reported."""
 
-    incident: SaidIncident
+    incident: StatedIncident
     since: float
     until: float
 
@@ -75,7 +76,7 @@ def _spans(truth: Truth, rows: Sequence[Row]) -> list[_Span]:
     return [span for span in spans.values() if span.until >= truth.marks[0].at]
 
 
-def _as_writes(outage: SaidOutage, expected: Expected) -> SaidOutage:
+def _as_writes(outage: StatedOutage, expected: Expected) -> StatedOutage:
     """Return what a time without a leader says about writes. Some faults also stop them while there is a leader."""
     may_be_longer = any(RULES[cause].disturbs and cause != "no_space" for cause in expected.causes)
     return replace(outage, longest_s=math.inf) if may_be_longer else outage

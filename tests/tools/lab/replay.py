@@ -1,7 +1,6 @@
 """Recordings of runs, and what the present rules say about them. A changed rule is judged without servers."""
 
 import lzma
-import math
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -16,8 +15,7 @@ from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.plugins import register_plugins
-from tests.tools.lab.history import Collector, History
-from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
+from tests.tools.judging.statements import Claim, Collector, History, Row, StatedIncident, StatedOutage
 from tests.tools.lab.truth import Truth, read_truth
 
 register_plugins()
@@ -93,16 +91,10 @@ def replay(observations: Iterable[Observation], zero_ns: int, collector: Collect
     return rows
 
 
-def _said(incident: Incident, zero_ns: int) -> SaidIncident:
-    outage, said_outage = incident.outage, None
-    if outage is not None and outage.is_proved:
-        said_outage = SaidOutage(
-            since=(outage.began_ns[0] - zero_ns) / NS,
-            until=math.inf if outage.ended_ns is None else (outage.ended_ns - zero_ns) / NS,
-            shortest_s=outage.shortest_ns / NS,
-            longest_s=math.inf if outage.longest_ns is None else outage.longest_ns / NS,
-        )
+def _said(incident: Incident, zero_ns: int) -> StatedIncident:
+    outage = incident.outage
+    said_outage = StatedOutage.of(outage, zero_ns) if outage is not None and outage.is_proved else None
     claim = Claim(incident.cause, nodes_of(incident.alike(incident.main)), incident.main.is_probable)
     faults = tuple(Claim(fault.cause, nodes_of([fault]), fault.is_probable) for fault in incident.faults)
     is_over = incident.until_ns is not None
-    return SaidIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage, faults)
+    return StatedIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage, faults)

@@ -28,7 +28,7 @@ def require_programs(*, over_ssh: bool, with_etcd: bool = True) -> None:
         sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
     needed = [program for program in PROGRAMS if with_etcd or program != "etcd"]
     if missing := [program for program in needed if not find_program(program)]:
-        sys.exit(f"The lab needs {', '.join(missing)}. See CONTRIBUTING.md.")
+        sys.exit(f"The lab needs {', '.join(missing)}. See docs/contributing/labs.md.")
     if over_ssh and (missing := [program for program in machines.PROGRAMS if not find_program(program)]):
         sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")
 

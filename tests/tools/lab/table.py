@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from tests.tools.judging.statements import History, Row
 from tests.tools.lab.declaration import Expected
-from tests.tools.lab.history import History
 from tests.tools.lab.history_judge import judge_history
-from tests.tools.lab.judge import Row, Score, judge
+from tests.tools.lab.judge import Score, judge
 from tests.tools.lab.logs import LogScore, judge_logs, logged_rows
 from tests.tools.lab.replay import Run, replay, replay_with_history
 from tests.tools.lab.truth import Truth, was_slow_before

@@ -6,12 +6,12 @@ from typing import Any, Final
 import pytest
 from msgspec import structs
 
-from tests.tools.lab.history import FinalFault, FinalIncident, FinalOutage, History, Notification
+from tests.tools.judging.statements import FinalFault, FinalIncident, History, Notification, StatedOutage
 from tests.tools.lab.history_judge import judge_history
 from tests.tools.lab.test_judge import EXPECTED, TRUTH
 
 STOPPED: Final = FinalFault(0, 41, "stopped", "n1")
-INCIDENT: Final = FinalIncident(0, 41, "", (STOPPED,), (FinalOutage(-1, 16, 14, 17),))
+INCIDENT: Final = FinalIncident(0, 41, "", (STOPPED,), (StatedOutage(-1, 16, 14, 17),))
 ALERT: Final = Notification(5, "warning")
 HONEST: Final = History((INCIDENT,), (ALERT, Notification(59, "resolved")))
 
@@ -24,7 +24,7 @@ HONEST: Final = History((INCIDENT,), (ALERT, Notification(59, "resolved")))
         ({"faults": (STOPPED, replace(STOPPED, node="n3"))}, ["wrong member n3 (stopped)"]),
         ({"faults": (STOPPED, replace(STOPPED, cause="frozen"))}, ["wrong cause frozen"]),
         ({"outages": ()}, ["no final incident has the outage of 15.0 s"]),
-        ({"outages": (FinalOutage(0, 16, 1, 2),)}, ["an outage of 15.0 s is called 1.0 to 2.0 s"]),
+        ({"outages": (StatedOutage(0, 16, 1, 2),)}, ["an outage of 15.0 s is called 1.0 to 2.0 s"]),
     ],
 )
 def test_mistake_in_a_final_incident_is_caught(lie: dict[str, Any], mistakes: list[str]) -> None:

@@ -6,8 +6,9 @@ from typing import Any, Final
 import pytest
 from msgspec import structs
 
+from tests.tools.judging.statements import Claim, Row, StatedIncident, StatedOutage
 from tests.tools.lab.declaration import Expected
-from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage, judge
+from tests.tools.lab.judge import judge
 from tests.tools.lab.truth import Leadership, Mark, Truth, Write, was_slow_before
 
 EXPECTED: Final = Expected(("stopped",), ("unreachable",))
@@ -25,7 +26,7 @@ TRUTH: Final = Truth(
     leaders=(Leadership("n1", -20), Leadership("n2", 15)),
 )
 GONE: Final = Claim("unreachable", ("n1",))
-INCIDENT: Final = SaidIncident("key", GONE)
+INCIDENT: Final = StatedIncident("key", GONE)
 
 
 def honest(at: int) -> Row:
@@ -34,7 +35,7 @@ def honest(at: int) -> Row:
     if at < 16:
         return Row(at, "degraded", "stopped", incidents=(INCIDENT,))
     if at < 42:
-        incident = replace(INCIDENT, outage=SaidOutage(-1, 16, 14, 17), is_over=at == 41)
+        incident = replace(INCIDENT, outage=StatedOutage(-1, 16, 14, 17), is_over=at == 41)
         return Row(at, "degraded", "working", leader="n2", members={"n1": "unreachable"}, incidents=(incident,))
     return Row(at, "healthy", "working", leader="n2")
 
@@ -51,7 +52,7 @@ def test_honest_monitor_is_right_and_timed() -> None:
 @pytest.mark.parametrize(
     ("at", "lie", "mistake"),
     [
-        (10, {"writes": "working"}, "writes are working (1 s)"),
+        (10, {"writes": "working"}, "writes work (1 s)"),
         (10, {"writes": "slow"}, "writes are slow (1 s)"),
         (30, {"writes": "stopped"}, "writes are stopped (1 s)"),
         (30, {"writes": "idle"}, "writes are idle (1 s)"),
@@ -59,15 +60,15 @@ def test_honest_monitor_is_right_and_timed() -> None:
         (30, {"level": "critical"}, "critical while writes work (1 s)"),
         (30, {"leader": "n1"}, "n1 is leader (1 s)"),
         (30, {"members": {"n1": "reachable"}}, "n1 is reachable (1 s)"),
-        (30, {"members": {"n3": "unreachable"}}, "n3 is unreachable (1 s)"),
+        (30, {"members": {"n3": "unreachable"}}, "n3 is lost (1 s)"),
         (30, {"findings": (Claim("slow_disk", ("n1",)),)}, "wrong cause slow_disk"),
         (30, {"findings": (Claim("stopped", ("n3",), is_probable=True),)}, "wrong member n3 (stopped)"),
-        (30, {"incidents": (SaidIncident("other", GONE),)}, "2 incidents instead of 1"),
+        (30, {"incidents": (StatedIncident("other", GONE),)}, "2 incidents instead of 1"),
         (30, {"incidents": (replace(INCIDENT, is_over=True),)}, "unreachable is resolved while it lasts"),
         (41, {"incidents": (replace(INCIDENT, is_planned=True),)}, "it is called planned work"),
         (
             30,
-            {"incidents": (replace(INCIDENT, outage=SaidOutage(14, 15, 0, 1)),)},
+            {"incidents": (replace(INCIDENT, outage=StatedOutage(14, 15, 0, 1)),)},
             "an outage of 15.0 s is called 0.0 to 1.0 s",
         ),
     ],

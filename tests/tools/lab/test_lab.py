@@ -40,7 +40,7 @@ SLOW_MISTAKES: Final = {
 @pytest.mark.parametrize("name", RUNS)
 def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
-    assert path.exists(), "run the fault, and keep its recording: see CONTRIBUTING.md"
+    assert path.exists(), "run the fault, and keep its recording: see docs/contributing/labs.md"
     assert not re.search(rb"[ \"'](/home|/root|/tmp|/usr)/", lzma.decompress(path.read_bytes()))
     run = read_run(path)
     result = result_of(run, FAULTS[run.truth.fault].expected)

@@ -5,14 +5,14 @@ from typing import Any
 
 import pytest
 
-from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
+from tests.tools.judging.statements import Claim, Row, StatedIncident, StatedOutage
 from tests.tools.lab.logs import LogScore, judge_logs
 from tests.tools.lab.test_judge import EXPECTED, HONEST, TRUTH
 
-STOPPED = SaidIncident("key", Claim("stopped", ("n1",)), outage=SaidOutage(0, 15, 14.5, 15.5))
+STOPPED = StatedIncident("key", Claim("stopped", ("n1",)), outage=StatedOutage(0, 15, 14.5, 15.5))
 
 
-def rows(incident: SaidIncident = STOPPED, leader: str = "n2") -> list[Row]:
+def rows(incident: StatedIncident = STOPPED, leader: str = "n2") -> list[Row]:
     return [
         Row(-20, "unknown", "unknown", leader="n1"),
         Row(0, "critical", "stopped", incidents=(incident,)),
@@ -33,7 +33,7 @@ def test_logs_that_agree_or_say_nothing_are_right() -> None:
         ({"claim": Claim("frozen", ("n1",))}, ("wrong cause frozen", "unlike live: frozen, not unreachable")),
         ({"claim": Claim("stopped", ("n3",))}, ("wrong member n3 (stopped)", "unlike live: stopped of n3, not of n1")),
         (
-            {"outage": SaidOutage(1, 3, 1, 2)},
+            {"outage": StatedOutage(1, 3, 1, 2)},
             (
                 "an outage of 15.0 s is called 1.0 to 2.0 s",
                 "unlike live: an outage of 1.0 to 2.0 s, not 14.0 to 17.0 s",

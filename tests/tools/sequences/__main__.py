@@ -1,4 +1,4 @@
-"""Judges the final incidents and the alerts after random sequences of two to four faults. See CONTRIBUTING.md."""
+"""Judges incidents and alerts after random sequences of two to four faults. See docs/contributing/labs.md."""
 
 import subprocess
 import sys
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from tests.tools.lab.history import History
+from tests.tools.judging.statements import History
 from tests.tools.lab.replay import SUFFIX
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.sequences import go, real

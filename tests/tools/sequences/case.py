@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.model.timestamps import NS
-from tests.tools.lab.history import Period
+from tests.tools.judging.statements import Period
 from tests.tools.lab.replay import read_observations
 from tests.tools.sequences.plan import (
     BLOCKED_KINDS,

@@ -3,13 +3,12 @@
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
-from itertools import combinations
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.health import LOST
+from tests.tools.judging import checks
+from tests.tools.judging.statements import FinalFault, History, Notification, Period, Row, StatedOutage
 from tests.tools.lab.declaration import EFFECTS
-from tests.tools.lab.history import FinalFault, FinalOutage, History, Notification, Period
-from tests.tools.lab.judge import Row
 from tests.tools.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, SequenceTruth, TrueFault
 
 NEAR_S: Final = 3
@@ -83,17 +82,16 @@ class FalseSeconds(NamedTuple):
 
 def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
     """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
-    wrong = [said for said in history.faults if _has_wrong_cause(truth, said) and not (may_guess and said.is_probable)]
-    health = [incident for incident in history.incidents if incident.is_about_health]
+    wrong = [
+        said
+        for said in history.faults
+        if checks.is_wrong_cause(said.claim, _true_causes(truth, said), may_guess=may_guess)
+    ]
     return [
         *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, wrong)),
         *_false_faults(truth, history, wrong),
         *_wrong_outages(truth, history),
-        *(
-            Judgment(Verdict.OVERLAP, f"{first.times} and {second.times}")
-            for first, second in combinations(health, 2)
-            if max(first.since, second.since) < min(first.until, second.until)
-        ),
+        *(Judgment(Verdict.OVERLAP, times) for times in checks.overlapping_incidents(history)),
         *_wrong_alerts(truth, history),
     ]
 
@@ -113,17 +111,17 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
     def is_recent(periods: Sequence[Period]) -> bool:
         return any(period.since - 1 < row.at < period.until + SETTLE_S for period in periods)
 
-    lost = [node for node, reachability in row.members.items() if reachability in LOST]
-    if row.writes == "working" and (is_settled(truth.outages) or 2 * len(lost) > len(row.members)):
-        yield "writes work"
-    if row.writes == "stopped" and not is_recent(truth.outages):
-        yield "writes are stopped"
-    for node, reachability in row.members.items():
-        own = [fault for fault in truth.faults if fault.node == node]
-        if node in lost and not is_recent([fault for fault in own if fault.kind in (*LOST_KINDS, "loss")]):
-            yield f"{node} is lost"
-        if reachability == "reachable" and is_settled([fault for fault in own if fault.kind in LOST_KINDS]):
-            yield f"{node} is reachable"
+    def faults(node: str, *kinds: str) -> list[TrueFault]:
+        return [fault for fault in truth.faults if fault.node == node and fault.kind in kinds]
+
+    is_majority_lost = 2 * sum(reachability in LOST for reachability in row.members.values()) > len(row.members)
+    is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
+    return checks.false_statements(
+        row,
+        is_writes_false=is_false.get(row.writes, False),
+        up=[node for node in row.members if not is_recent(faults(node, *LOST_KINDS, "loss"))],
+        down=[node for node in row.members if is_settled(faults(node, *LOST_KINDS))],
+    )
 
 
 def mistakes(judgments: list[Judgment]) -> list[str]:
@@ -138,9 +136,8 @@ def _faults_behind(truth: SequenceTruth, said: FinalFault) -> list[TrueFault]:
     return [one for one in _member_faults(truth) if said.node in ("", one.node) and one.overlaps(said, REPORT_S)]
 
 
-def _has_wrong_cause(truth: SequenceTruth, said: FinalFault) -> bool:
-    true = _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, said)))
-    return said.cause not in true
+def _true_causes(truth: SequenceTruth, said: FinalFault) -> frozenset[str]:
+    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, said)))
 
 
 def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) -> Iterator[Judgment]:
@@ -161,8 +158,10 @@ def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault
         if said.cause in _EFFECTS:
             if not any(said.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
                 yield Judgment(Verdict.INVENTED, said)
-        elif not behind or (not said.node and said in wrong):
-            yield Judgment(Verdict.BLAMED if said.node else Verdict.INVENTED, said)
+        elif said.node and checks.healthy_members_blamed(said.claim, {fault.node for fault in behind}):
+            yield Judgment(Verdict.BLAMED, said)
+        elif not said.node and (not behind or said in wrong):
+            yield Judgment(Verdict.INVENTED, said)
         elif (
             said.since < min(fault.since for fault in behind) - EARLY_S
             or min(said.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
@@ -171,25 +170,21 @@ def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault
 
 
 def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
-    for true in truth.outages:
+    visible = [true for true in truth.outages if true.is_visible]
+    yield from (Judgment(Verdict.ABSENT_OUTAGE, true) for true in checks.absent_outages(history, visible))
+    for true in visible:
         stated = [said for said in history.outages if said.overlaps(true)]
-        if true.is_visible and not stated:
-            yield Judgment(Verdict.ABSENT_OUTAGE, true)
-        elif stated and all(true.length_s > said.longest_s + truth.error_s for said in stated):
-            yield Judgment(Verdict.WRONG_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
-        elif true.is_visible and all(said.shortest_s < true.until - max(0, true.since) - RANGE_S for said in stated):
+        if stated and all(said.shortest_s < true.until - max(0, true.since) - RANGE_S for said in stated):
             yield Judgment(Verdict.WIDE_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
     for said in history.outages:
-        # A monitor cannot tell outages apart that follow each other closely.
-        lengths_s = [true.length_s for true in truth.outages if true.overlaps(said)]
-        longest_s = max(lengths_s, default=0)
-        if said.is_proved and said.shortest_s > sum(lengths_s) + truth.error_s:
-            yield Judgment(Verdict.WRONG_OUTAGE, f"{said} lasted {longest_s:.1f} s")
+        if (true_s := checks.missed_length_s(said, truth.outages, truth.error_s, others=history.outages)) is not None:
+            yield Judgment(Verdict.WRONG_OUTAGE, f"{said} lasted {true_s:.1f} s")
         elif _ends_too_late(truth, said):
-            yield Judgment(Verdict.WIDE_OUTAGE, f"{said} lasted {longest_s:.1f} s")
+            true_s = max((true.length_s for true in truth.outages if true.overlaps(said)), default=0)
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{said} lasted {true_s:.1f} s")
 
 
-def _ends_too_late(truth: SequenceTruth, said: FinalOutage) -> bool:
+def _ends_too_late(truth: SequenceTruth, said: StatedOutage) -> bool:
     if not said.is_proved and any(said.since <= at <= said.until for at in truth.blind_s):
         return False  # it is about the observed members, and they were the ones that were lost
     joined: list[Period] = []
@@ -208,8 +203,8 @@ def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
         if fault.is_visible and is_long and not _is_announced(truth, history, fault):
             yield Judgment(Verdict.NO_ALERT, fault)
     for outage in truth.outages:
-        levels = {news.level for news in _alerts_during(history, outage)}
-        if outage.is_visible and outage.length_s >= LONG_S and "critical" not in levels:
+        is_alerted = checks.is_alerted(_alerts_during(history, outage), "critical")
+        if outage.is_visible and outage.length_s >= LONG_S and not is_alerted:
             yield Judgment(Verdict.NO_CRITICAL_ALERT, outage)
     for news in history.sent():
         if not _has_reason(truth, news):

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from tests.tools.lab.history import Period
+from tests.tools.judging.statements import Period
 
 LOST_KINDS: Final = ("kill", "restart", "power_off", "freeze", "partition", "drop_sent", "drop_received")
 """With these, a member takes no part in the cluster."""

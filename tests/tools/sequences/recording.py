@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.model.observation import Observation
-from tests.tools.lab.history import History
+from tests.tools.judging.statements import History
 from tests.tools.lab.replay import replay_with_history
 from tests.tools.sequences.judge import Judgment, false_seconds, judge
 from tests.tools.sequences.plan import SequenceTruth

@@ -6,8 +6,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.tools.lab.history import FinalFault, FinalIncident, FinalOutage, History, Notification
-from tests.tools.lab.judge import Row
+from tests.tools.judging.statements import FinalFault, FinalIncident, History, Notification, Row, StatedOutage
 from tests.tools.sequences.judge import Verdict, false_seconds, judge, mistakes
 from tests.tools.sequences.plan import SequenceTruth, TrueFault, TrueOutage
 
@@ -23,14 +22,14 @@ TRUTH: Final = SequenceTruth(
 )
 FROZEN: Final = FinalFault(21, 51, "frozen", "n2")
 OTHERS: Final = (FinalFault(0, 41, "stopped", "n1"), FinalFault(82, 112, "slow_disk", "n3"))
-OUTAGE: Final = FinalOutage(19, 42, 20, 23)
+OUTAGE: Final = StatedOutage(19, 42, 20, 23)
 FIRST: Final = Notification(4, "warning", nodes=("n1",))
 WORSE: Final = Notification(25, "critical", nodes=("n1", "n2"))
 
 
 def verdicts(
     faults: tuple[FinalFault, ...] = (FROZEN,),
-    outages: tuple[FinalOutage, ...] = (OUTAGE,),
+    outages: tuple[StatedOutage, ...] = (OUTAGE,),
     sent: tuple[Notification, ...] = (WORSE,),
     more: tuple[FinalIncident, ...] = (),
     *,
@@ -65,7 +64,7 @@ def test_honest_history_is_right_about_each_fault() -> None:
         ({"faults": (replace(FROZEN, until=math.inf),)}, Verdict.WRONG_TIME),
         ({"outages": ()}, Verdict.ABSENT_OUTAGE),
         ({"outages": (replace(OUTAGE, shortest_s=2, longest_s=5),)}, Verdict.WRONG_OUTAGE),
-        ({"outages": (OUTAGE, FinalOutage(90, 100, 8, 10))}, Verdict.WRONG_OUTAGE),
+        ({"outages": (OUTAGE, StatedOutage(90, 100, 8, 10))}, Verdict.WRONG_OUTAGE),
         ({"sent": (replace(WORSE, nodes=("n1",)),)}, Verdict.NO_ALERT),
         ({"sent": (replace(WORSE, level="warning"),)}, Verdict.NO_CRITICAL_ALERT),
         ({"sent": (WORSE, replace(FIRST, at=100))}, Verdict.FALSE_ALERT),

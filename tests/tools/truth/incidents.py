@@ -7,6 +7,8 @@ from typing import Final
 
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Fault, Incident
+from tests.tools.judging import checks
+from tests.tools.judging.statements import Claim
 
 CLUSTER_CAUSES: Final = frozenset(
     {"flapping", "no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "membership_change"}
@@ -29,16 +31,16 @@ class FoundIncidents:
         """Add what the events and the open incidents say."""
         for incident in (*(event.body for event in events if isinstance(event.body, Incident)), *lasting):
             self.final[incident.key] = incident
-            if not any(_is_same(incident, other) for other in self.stated):
+            if _claims(incident) not in map(_claims, self.stated):
                 self.stated.append(incident)
 
 
-def _is_same(incident: Incident, other: Incident) -> bool:
-    return _claims(incident) == _claims(other)
+def _claim(fault: Fault) -> Claim:
+    return Claim(fault.cause, (fault.node,), fault.is_probable)
 
 
-def _claims(incident: Incident) -> set[tuple[str, str, bool]]:
-    return {(fault.cause, fault.node, fault.is_probable) for fault in incident.faults}
+def _claims(incident: Incident) -> set[Claim]:
+    return set(map(_claim, incident.faults))
 
 
 @dataclass
@@ -99,7 +101,7 @@ def judge_incidents(
     def has_right_node(fault: Fault) -> bool:
         if fault.cause == "leader_change":
             return fault.detail in changes
-        return fault.node in nodes or fault.cause in CLUSTER_CAUSES
+        return fault.cause in CLUSTER_CAUSES or not checks.healthy_members_blamed(_claim(fault), nodes)
 
     return IncidentTally(
         runs=1,
@@ -109,7 +111,5 @@ def judge_incidents(
         node=is_found and all(map(has_right_node, faults)),
         cause=is_found and all(fault.cause in causes for fault in faults),
         probably=any(fault.is_probable for fault in faults),
-        wrong=any(
-            fault.cause not in possible and not fault.is_probable for incident in stated for fault in incident.faults
-        ),
+        wrong=any(checks.is_wrong_cause(claim, possible) for incident in stated for claim in _claims(incident)),
     )

@@ -18,9 +18,11 @@ from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from helios_gateway.simulation.engine.reports import PeerChanged, SimulationEvent, StateChanged
+from tests.tools.judging import checks
+from tests.tools.judging.statements import Period, StatedOutage
 from tests.tools.truth.actual import ANY, FLAPPING_ELECTIONS, UNKNOWN, Answers, Truth, leaderless, led_s
 from tests.tools.truth.faults import CAUSES, KINDS, LASTING_KINDS, LOST_CAUSES
-from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, simulated_s
+from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, simulated_s, wall_ns
 from tests.tools.truth.incidents import IncidentTally, judge_incidents
 from tests.tools.truth.session import Monitor
 
@@ -332,14 +334,10 @@ class Run:
         # While messages or disks are slow, a leader commits that much later.
         error_s = OUTAGE_ERROR_S + (0.0 if self.kind == "late_reports" else self.truth.extra_bound_s)
         for outage in (one for one in monitor.state.outages if one.is_proved):
-            since_s, until_s = simulated_s(outage.began_ns[0]), simulated_s(outage.ended_ns or monitor.now_ns)
-            true_s = [end_s - begin_s for begin_s, end_s in stops_s if begin_s < until_s and since_s < end_s]
-            longest_s = math.inf if outage.longest_ns is None else outage.longest_ns / NS
-            is_right = (
-                outage.shortest_ns / NS <= sum(true_s) + error_s and max(true_s, default=0) <= longest_s + error_s
-            )
-            text = f"outage of {outage.text} from {since_s - self.start_s:.1f} s, not {sum(true_s):.1f} s"
-            self._count(result, "outages", text, is_right=is_right)
+            stated = StatedOutage.of(outage, wall_ns(0))
+            true_s = checks.missed_length_s(stated, (Period(*stop_s) for stop_s in stops_s), error_s)
+            text = f"outage of {outage.text} from {stated.since - self.start_s:.1f} s, not {true_s or 0:.1f} s"
+            self._count(result, "outages", text, is_right=true_s is None)
 
     def _judge_leaderless(self, result: Result, monitor: Monitor) -> None:
         """Compare the periods without a leader that are over. Those that the monitor does not mention are unknown."""

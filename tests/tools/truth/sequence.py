@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from helios_gateway.simulation.engine.faults import Freeze, SlowDisk, Start, Stop, Thaw
-from tests.tools.lab.history import Collector, History
+from tests.tools.judging.statements import Collector, History
 from tests.tools.sequences.plan import (
     AFTER_S,
     DISK_DELAY_S,

@@ -1,15 +1,15 @@
-"""What remains of a run: its final incidents, read from their JSON, and its notifications. Times are in seconds."""
+"""What a monitor said in each second, its final incidents (from their JSON), and its alerts. Times are in seconds."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.timestamps import NS
 
 
@@ -36,6 +36,15 @@ class Period:
 
 
 @dataclass(frozen=True)
+class Claim:
+    """A cause, and the members that are blamed for it."""
+
+    cause: str
+    nodes: tuple[str, ...] = ()
+    is_probable: bool = False
+
+
+@dataclass(frozen=True)
 class FinalFault(Period):
     """A fault of an incident. `node` is "" for the cluster."""
 
@@ -43,21 +52,69 @@ class FinalFault(Period):
     node: str = ""
     is_probable: bool = False
 
+    @property
+    def claim(self) -> Claim:
+        """The fault without its times."""
+        return Claim(self.cause, (self.node,), self.is_probable)
+
     def __str__(self) -> str:
         return f"{self.node or 'cluster'} {'probably ' * self.is_probable}{self.cause} ({self.times})"
 
 
 @dataclass(frozen=True)
-class FinalOutage(Period):
+class StatedOutage(Period):
     """An outage of an incident, which lies somewhere within the period."""
 
     shortest_s: float
     longest_s: float
     is_proved: bool = True
 
+    @classmethod
+    def of(cls, outage: Outage, zero_ns: int) -> "StatedOutage":
+        """Convert an outage of the product. The times count from `zero_ns`."""
+        until = math.inf if outage.ended_ns is None else (outage.ended_ns - zero_ns) / NS
+        longest_s = math.inf if outage.longest_ns is None else outage.longest_ns / NS
+        return cls((outage.began_ns[0] - zero_ns) / NS, until, outage.shortest_ns / NS, longest_s, outage.is_proved)
+
     def __str__(self) -> str:
         upper = "s or more" if self.longest_s == math.inf else f"to {self.longest_s:.1f} s"
         return f"{'' if self.is_proved else 'unproved '}outage of {self.shortest_s:.1f} {upper} ({self.times})"
+
+
+@dataclass(frozen=True)
+class StatedIncident:
+    """An incident at one time. `key` stays the same while the rest changes."""
+
+    key: object
+    claim: Claim
+    sentence: str = ""
+    is_over: bool = False
+    is_planned: bool = False
+    outage: StatedOutage | None = None
+    faults: tuple[Claim, ...] = ()
+
+
+@dataclass(frozen=True)
+class Row:
+    """What a monitor said in one second.
+
+    members:   the reachability of each
+    incidents: those that changed since the last row, then those that are open
+    """
+
+    at: float
+    level: str
+    writes: str
+    text: str = ""
+    leader: str | None = None
+    members: Mapping[str, str] = field(default_factory=dict)
+    findings: tuple[Claim, ...] = ()
+    incidents: tuple[StatedIncident, ...] = ()
+
+    @property
+    def claims(self) -> list[Claim]:
+        """The causes of its findings and incidents."""
+        return [*self.findings, *(claim for incident in self.incidents for claim in (incident.claim, *incident.faults))]
 
 
 @dataclass(frozen=True)
@@ -66,7 +123,7 @@ class FinalIncident(Period):
 
     sentence: str
     faults: tuple[FinalFault, ...]
-    outages: tuple[FinalOutage, ...] = ()
+    outages: tuple[StatedOutage, ...] = ()
     is_about_health: bool = True
 
 
@@ -99,7 +156,7 @@ class History:
         return [fault for incident in self.incidents for fault in incident.faults]
 
     @property
-    def outages(self) -> list[FinalOutage]:
+    def outages(self) -> list[StatedOutage]:
         """The outages of all incidents."""
         return [outage for incident in self.incidents for outage in incident.outages]
 
@@ -156,10 +213,10 @@ class Collector:
         outages = tuple(map(self._outage, record["outages"]))
         return FinalIncident(*self._times(record), sentence, tuple(faults), outages, record["id"].startswith("health-"))
 
-    def _outage(self, record: Mapping[str, Any]) -> FinalOutage:
+    def _outage(self, record: Mapping[str, Any]) -> StatedOutage:
         shortest_s, longest_s = record["outage_s"]
         longest_s = math.inf if longest_s is None else longest_s
-        return FinalOutage(*self._times(record), shortest_s, longest_s, record["proved"])
+        return StatedOutage(*self._times(record), shortest_s, longest_s, record["proved"])
 
     def _times(self, record: Mapping[str, Any]) -> tuple[float, float]:
         since, until = (
