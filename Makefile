@@ -54,6 +54,7 @@ docs: ## generate the reference pages, and build the docs as HTML
 
 bench: ## run the benchmarks of docs/reference/performance.md; try ARGS=--help
 	@packaging/make-venv.sh check $(VENV)
+	-@packaging/get-servers.sh
 	@$(BIN)/python -m tests.tools.benchmarks $(ARGS)
 
 package: ## build wheel, archive, .deb and .rpm in dist/

@@ -1,6 +1,6 @@
 """Generates docs/reference/performance.md and its charts from the results that `make bench ARGS=--save` has saved."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from math import isfinite
 from pathlib import Path
@@ -19,9 +19,11 @@ PAGE: Final = """\
 
 {verdict}
 
-![The figure of each row that is closest to its target, in per cent of the target](../pictures/performance-targets.svg)
+![The worst figure of each benchmark, in per cent of its target](../pictures/performance-targets.svg)
 
-`make bench` measures these figures; with `ARGS=--save`, it updates this page.
+`make bench` measures these figures, and `make bench ARGS='start idle'` only the named benchmarks.
+With `--save` among the `ARGS`, it updates this page. `memory-growth`, `open-week` and `browse-week` take long,
+and run only if they are named.
 
 ## Comparisons
 
@@ -35,42 +37,61 @@ The Go gateway and its web page are not included, because they are not installed
 
 {table}
 
-`×` is times the peer's figure. † marks a target that was lowered after profiling. {measured}
+`×` is times the peer's figure. {measured}
 
-## How each row is measured
+## How they are measured
 
 Both sides of a ratio are measured in the same run. Absolute figures are worse on a busy machine.
 
-1. Processor time of the server per delivered message, compared with aiohttp's `send_str`.
-2. A burst to many clients; deliveries to the others while one client never reads.
-3. The window under load for ten seconds, with all panels visible and everything recorded.
-4. The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it simulates and
-   records its first three minutes.
-5. A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it
-   draws each second, and costs more.
-6. Eight hours of the demo at 50×: growth of allocated memory in the last two.
-7. A recorded week of three etcd members, compared with a start of the window without a recording. A copy
-   that is marked as an older version's is compared with the original.
-8. The journal of three calm nodes: two virtual hours, scaled to a day.
-9. A recorder and Prometheus, which scrapes every second, watch the same real etcd for 30 s.
-10. That etcd under 100 names, because 300 members do not fit on one machine. If polls are skipped, the processor time
-    is scaled up to all that were due.
-11. Two recorders watch it under ten names, one also two hostile servers: the mean time until the webhook has an alert.
-12. Generated logs of three members become a recording. The peer is `jq -c 'select(.level=="warn")'`.
-13. The etcd of row 10 under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle cost
-    is that of the third recorder of a single cluster.
-14. A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual hours.
-    The peer is the same with 10 metrics.
-15. The recording of row 7 is open. Chips are clicked, words are typed into the filter, and single hours are shown.
+{methods}
 """
-ROWS: Final = range(1, 16)
+METHODS: Final = {
+    "fan-out": "Processor time of the server per delivered message, compared with aiohttp's `send_str`.",
+    "slow-client": "A burst to many clients; deliveries to the others while one client never reads.",
+    "busy-window": "The window under load for ten seconds, with all panels visible and everything recorded.",
+    "start": (
+        "The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it "
+        "simulates and records its first three minutes."
+    ),
+    "idle": (
+        "A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it "
+        "draws each second, and costs more."
+    ),
+    "memory-growth": "Eight hours of the demo at 50×: growth of allocated memory in the last two.",
+    "open-week": (
+        "A recorded week of three etcd members, compared with a start of the window without a recording. A copy that "
+        "is marked as an older version's is compared with the original."
+    ),
+    "disk-per-day": "The journal of three calm nodes: two virtual hours, scaled to a day.",
+    "one-cluster": "A recorder and Prometheus, which scrapes every second, watch the same real etcd for 30 s.",
+    "hundred-clusters": (
+        "One real etcd under 100 names, because 300 members do not fit on one machine. If polls are skipped, the "
+        "processor time is scaled up to all that were due."
+    ),
+    "isolation": (
+        "Two recorders watch one etcd under ten names, one also two hostile servers: the mean time until the webhook "
+        "has an alert."
+    ),
+    "logs": ("Generated logs of three members become a recording. The peer is `jq -c 'select(.level==\"warn\")'`."),
+    "several-recorders": (
+        "One real etcd under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle "
+        "cost is that of the third recorder of a single cluster."
+    ),
+    "many-metrics": (
+        "A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual "
+        "hours. The peer is the same with 10 metrics."
+    ),
+    "browse-week": (
+        "The recording of `open-week` is open. Chips are clicked, words are typed into the filter, and single hours "
+        "are shown."
+    ),
+}
 
 
 @dataclass(frozen=True)
 class Bar:
     """One line of a chart."""
 
-    row: int
     measure: str
     share: float
     text: str
@@ -80,59 +101,56 @@ class Bar:
 def performance_page(results: Results) -> str:
     """Return the page."""
     return PAGE.format(
-        verdict=" ".join((verdict({number: result.figures for number, result in results.items()}), *_missing(results))),
+        verdict="\n\n".join((verdict({name: result.figures for name, result in results.items()}), *_missing(results))),
+        methods="\n".join(f"- `{name}`: {method}" for name, method in METHODS.items()),
         table="\n".join(_table(results)),
         measured=" ".join(_measured(results)),
     )
 
 
 def _missing(results: Results) -> Iterator[str]:
-    if missing := set(ROWS) - results.keys():
-        yield f"Not measured yet: {_rows(missing)}."
+    if missing := [name for name in METHODS if name not in results]:
+        yield f"Not measured yet: {', '.join(missing)}."
 
 
 def _table(results: Results) -> Iterator[str]:
     yield f"| {' | '.join(COLUMNS)} |"
     yield "|---" * len(COLUMNS) + "|"
-    for number, result in results.items():
+    for name, result in results.items():
         for figure in result.figures:
-            yield f"| {' | '.join(cells(number, figure))} |"
+            yield f"| {' | '.join(cells(name, figure))} |"
 
 
 def _measured(results: Results) -> Iterator[str]:
-    """Yield when and where the rows were measured, one sentence per run."""
-    runs: dict[str, list[int]] = {}
-    for number, result in results.items():
+    """Yield when and where the benchmarks were measured, one sentence per run."""
+    runs: dict[str, list[str]] = {}
+    for name, result in results.items():
         run = f"on {result.date} with {result.cores} cores, Python {result.python} and Qt {result.qt}"
-        runs.setdefault(run, []).append(number)
-    for run, numbers in runs.items():
-        yield f"Measured {run}: {_rows(numbers)}."
-
-
-def _rows(numbers: Iterable[int]) -> str:
-    return f"rows {', '.join(map(str, sorted(numbers)))}"
+        runs.setdefault(run, []).append(name)
+    for run, names in runs.items():
+        yield f"Measured {run}: {', '.join(names)}."
 
 
 def targets_chart(results: Results) -> str:
-    """Return a chart of each row in per cent of its target."""
+    """Return a chart of each benchmark in per cent of its target."""
     bars = []
-    for number, result in results.items():
+    for result in results.values():
         figure = narrowest(result.figures)
         share = figure.share or 0.0
         text = f"{share * 100:.0f} %" if isfinite(share) else amount(figure.value)
         is_short = figure.is_met is False
-        bars.append(Bar(number, figure.measure, share, f"✕ {text}" if is_short else text, is_short))
+        bars.append(Bar(figure.measure, share, f"✕ {text}" if is_short else text, is_short))
     return _chart("Figures in per cent of their targets", "target", bars)
 
 
 def peers_chart(results: Results) -> str:
     """Return a chart of our time in per cent of the other library's."""
     bars = []
-    for number, result in results.items():
+    for result in results.values():
         for figure in result.figures:
             if figure.peer is not None:
                 share = figure.judged if figure.least is None else 1 / figure.judged
-                bars.append(Bar(number, figure.measure, share, f"{share * 100:.0f} % of {figure.peer.name}"))
+                bars.append(Bar(figure.measure, share, f"{share * 100:.0f} % of {figure.peer.name}"))
     return _chart("Cost in per cent of what others take", "peer", bars)
 
 

@@ -1,4 +1,4 @@
-"""`make bench`: run the usual rows, or those whose numbers are given, and print each figure with its target.
+"""`make bench`: run the usual benchmarks, or the named ones, and print each figure with its target.
 
 docs/reference/performance.md stays as it is, since this may be a busy machine, unless `--save` is given.
 """
@@ -7,11 +7,13 @@ import argparse
 import os
 import sys
 from collections.abc import Callable
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
 from tests.docs import performance
+from tests.e2e.etcd.cluster import ETCD
+from tests.e2e.nats.gateways import NATS_SERVER
 from tests.tools.benchmarks import (
     clusters,
     day,
@@ -30,52 +32,87 @@ from tests.tools.benchmarks import (
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.benchmarks.words import COLUMNS, cells, verdict
 
-MEASURES: Final[dict[int, Callable[[bool], list[Figure]]]] = {
-    1: gateway.fan_out,
-    2: gateway.loss,
-    3: window.measure,
-    4: start.measure,
-    5: idle.measure,
-    6: hours.measure,
-    7: recording.measure,
-    8: day.measure,
-    9: clusters.measure_one,
-    10: clusters.measure_many,
-    11: clusters.measure_isolation,
-    12: logs.measure,
-    13: fleet.measure,
-    14: many_metrics.measure,
-    15: timeline_filter.measure,
+
+class Benchmark(NamedTuple):
+    """A measurement. tests/docs/performance.py describes it.
+
+    measure: takes `is_tiny`; the tests run it at a size that only shows that it works
+    needs:   keys of `PROGRAMS`
+    is_long: it takes about ten minutes, and runs only if it is named
+    """
+
+    measure: Callable[[bool], list[Figure]]
+    needs: tuple[str, ...] = ()
+    is_long: bool = False
+
+    @property
+    def absent_programs(self) -> list[str]:
+        """The programs that it needs, and that are not installed."""
+        return [program for program in self.needs if not PROGRAMS[program]]
+
+
+PROGRAMS: Final = {"etcd": ETCD, "NATS": NATS_SERVER, "Prometheus": clusters.PROMETHEUS, "jq": logs.JQ}
+BENCHMARKS: Final = {
+    "fan-out": Benchmark(gateway.fan_out),
+    "slow-client": Benchmark(gateway.loss),
+    "busy-window": Benchmark(window.measure),
+    "start": Benchmark(start.measure),
+    "idle": Benchmark(idle.measure),
+    "memory-growth": Benchmark(hours.measure, is_long=True),
+    "open-week": Benchmark(recording.measure, is_long=True),
+    "disk-per-day": Benchmark(day.measure),
+    "one-cluster": Benchmark(clusters.measure_one, ("etcd", "Prometheus")),
+    "hundred-clusters": Benchmark(clusters.measure_many, ("etcd",)),
+    "isolation": Benchmark(clusters.measure_isolation, ("etcd",)),
+    "logs": Benchmark(logs.measure, ("jq",)),
+    "several-recorders": Benchmark(fleet.measure, ("etcd", "NATS")),
+    "many-metrics": Benchmark(many_metrics.measure),
+    "browse-week": Benchmark(timeline_filter.measure, is_long=True),
 }
-"""Each takes `is_tiny`: the tests run it at a size that only shows that it works."""
-SLOW_ROWS: Final = frozenset({6, 7, 15})
-"""Each takes about ten minutes, and runs only if it is named."""
-LINE: Final = "{:>2}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
+LINE: Final = "{:<17}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
+
+
+def _require_programs(names: list[str]) -> None:
+    """Exit with a message unless all these benchmarks can run here."""
+    if sys.platform != "linux":
+        sys.exit("The benchmarks read /proc, so they run only on Linux.")
+    lines = []
+    for name in names:
+        for program in BENCHMARKS[name].absent_programs:
+            server = f"Run packaging/get-servers.sh, or set HELIOS_{program.upper()} to its folder."
+            lines.append(f"{name} needs {program}. {'Install that package.' if program == 'jq' else server}")
+    if lines:
+        sys.exit("\n".join([*lines, "Nothing was measured. To run only other benchmarks: make bench ARGS='NAME ...'"]))
 
 
 def main() -> int:
-    """Print each row as it is done; 1 where a target was missed."""
+    """Print the figures of each benchmark when it is done. Return 1 if a target was missed."""
+    usual = [name for name, benchmark in BENCHMARKS.items() if not benchmark.is_long]
+    long = [name for name in BENCHMARKS if name not in usual]
     parser = argparse.ArgumentParser(
-        "python -m tests.tools.benchmarks", description="The measures of docs/reference/performance.md."
+        "python -m tests.tools.benchmarks", description="The benchmarks of docs/reference/performance.md."
     )
-    parser.add_argument("rows", nargs="*", type=int, metavar="ROW", help=f"by default all except {sorted(SLOW_ROWS)}")
+    choices = f"by default {', '.join(usual)}; about ten minutes each: {', '.join(long)}"
+    parser.add_argument("names", nargs="*", metavar="NAME", help=choices)
     parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()
-    if unknown := set(options.rows) - MEASURES.keys():
-        parser.error(f"there is no row {min(unknown)}")
+    if unknown := set(options.names) - BENCHMARKS.keys():
+        parser.error(f"there is no benchmark {min(unknown)}; --help lists them")
+    names = options.names or usual
+    _require_programs(names)
     os.environ["QT_QPA_PLATFORM"] = "offscreen"
     tune()
     print(LINE.format(*COLUMNS).rstrip())
-    rows: dict[int, list[Figure]] = {}
-    for number in options.rows or sorted(MEASURES.keys() - SLOW_ROWS):
-        rows[number] = MEASURES[number](False)
-        for figure in rows[number]:
-            print(LINE.format(*cells(number, figure)).rstrip(), flush=True)
+    measured: dict[str, list[Figure]] = {}
+    for name in names:
+        measured[name] = BENCHMARKS[name].measure(False)
+        for figure in measured[name]:
+            print(LINE.format(*cells(name, figure)).rstrip(), flush=True)
         if options.save:
-            results.save({number: results.measured_now(rows[number])})
+            results.save({name: results.measured_now(measured[name])})
             performance.write()
-    print(verdict(rows))
-    return 0 if all(figure.is_met is not False for figures in rows.values() for figure in figures) else 1
+    print(verdict(measured))
+    return 0 if all(figure.is_met is not False for figures in measured.values() for figure in figures) else 1
 
 
 if __name__ == "__main__":

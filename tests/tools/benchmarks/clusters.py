@@ -1,4 +1,4 @@
-"""Rows 9 to 11: what `helios-gateway` costs for one etcd cluster and for a hundred, and whether one delays the others.
+"""What `helios-gateway` costs for one etcd cluster and for a hundred, and whether one delays the others.
 
 300 etcd processes do not fit on one machine. So one real cluster is saved under many names. The gateway shares nothing
 between names: each has its own connections, TLS contexts, state, journal and alerts.
@@ -144,7 +144,6 @@ async def _per_cent_of_a_core(pids: Sequence[int], seconds: float) -> list[float
 
 
 async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
-    assert PROMETHEUS, "Prometheus is missing: run `packaging/get-servers.sh`, or set HELIOS_PROMETHEUS to its folder"
     async with _etcd(folder) as (cluster, profile):
         job = {
             "job_name": "etcd",
@@ -197,7 +196,7 @@ async def _member(folder: Path, *, is_tiny: bool) -> Figure:
         async with _gateway(_calm(profile, count)):
             watched = await _per_cent_of_a_core(members, seconds)
     cost = (mean(watched) - mean(unwatched)) / count
-    return Figure("CPU of an etcd member for one recorder", cost, "% of a core", most=1, is_lowered=True)
+    return Figure("CPU of an etcd member for one recorder", cost, "% of a core", most=1)
 
 
 async def _hostile(stack: AsyncExitStack, attack: str, members: int) -> _Profile:

@@ -1,4 +1,4 @@
-"""For row 10: prints by how many MiB a cluster of a gateway grows from its first minute until the given hour."""
+"""Prints by how many MiB a cluster of a gateway grows from its first minute until the given hour."""
 
 import asyncio
 import random

@@ -1,4 +1,4 @@
-"""Row 8: what the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
+"""What the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
 
 Gateways and the connections to them run in virtual time, as in `tests.tools.truth`. The members of etcd are simulated.
 """

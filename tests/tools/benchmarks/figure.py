@@ -13,10 +13,7 @@ class Peer(Struct, frozen=True):
 
 
 class Figure(Struct, frozen=True, omit_defaults=True):
-    """`value` may be `most` or must be `least`; with a peer, both count in times of its number. Neither: no target.
-
-    is_lowered: the target was stricter until profiling showed what reaching it would cost
-    """
+    """The target of `value` is `most` or `least`, if any. With a peer, the target is a multiple of its value."""
 
     measure: str
     value: float
@@ -24,7 +21,6 @@ class Figure(Struct, frozen=True, omit_defaults=True):
     most: float | None = None
     least: float | None = None
     peer: Peer | None = None
-    is_lowered: bool = False
 
     @property
     def judged(self) -> float:

@@ -1,4 +1,4 @@
-"""Row 13: whether recorders divide the work. As in row 10, one real etcd cluster is saved under many names."""
+"""Whether recorders divide the work. One real etcd cluster is saved under many names."""
 
 import asyncio
 import json
@@ -11,9 +11,8 @@ from pathlib import Path
 from statistics import mean
 from typing import Final, NamedTuple
 
-from tests.e2e.nats.gateways import NATS_SERVER, NatsServer, ServerProcess, create_accounts
+from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts
 from tests.e2e.nats.shares import Share, division_errors, open_metrics, read_share
-from tests.programs import missing
 from tests.tools.benchmarks import clusters
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import resident_mib
@@ -123,6 +122,5 @@ async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
 
 def measure(is_tiny: bool) -> list[Figure]:
     """Return the cost per recorder, and that of NATS, for the same clusters on more and more recorders."""
-    assert NATS_SERVER, missing("NATS")
     with tempfile.TemporaryDirectory() as folder:
         return asyncio.run(_measure(Path(folder), is_tiny=is_tiny))

@@ -1,4 +1,4 @@
-"""Rows 1 and 2: fan-out and loss. The server is a child process, the clients that read are raw sockets in this one."""
+"""Fan-out and loss. The server is a child process, the clients that read are raw sockets in this one."""
 
 import json
 import os
@@ -136,7 +136,7 @@ def connect(server: Server, receive_bytes: int = 0) -> socket.socket:
 
 
 def fan_out(is_tiny: bool) -> list[Figure]:
-    """Row 1, on both event loops."""
+    """Return the cost of a delivery, on both event loops."""
     figures = []
     for clients, messages in ((2, 5),) if is_tiny else ((100, 50), (500, 100)):
         peer = Peer("send_str to each", cpu_per_delivery_us("send_str", clients, messages))
@@ -160,7 +160,7 @@ def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
 
 
 def loss(is_tiny: bool) -> list[Figure]:
-    """Row 2."""
+    """Return what a burst loses, and what a client that never reads costs the others."""
     return [*_burst(2, 5), *_stuck_client(2, 0.1)] if is_tiny else [*_burst(500, 500), *_stuck_client(50, 3)]
 
 

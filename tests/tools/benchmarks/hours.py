@@ -1,4 +1,4 @@
-"""Row 6: whether the memory of a window grows over hours."""
+"""Whether the memory of a window grows over hours."""
 
 import json
 from typing import Final
@@ -17,4 +17,4 @@ def measure(is_tiny: bool) -> list[Figure]:
     # What fills up at first, such as the log in memory and Python's own pools, is not a leak.
     hours, own_mib = samples[len(samples) * 3 // 4 :].T
     growth = float(np.polyfit(hours, own_mib, 1)[0])
-    return [Figure("hours of the demo: growth of memory", growth, "MiB per hour", most=1, is_lowered=True)]
+    return [Figure("hours of the demo: growth of memory", growth, "MiB per hour", most=1)]

@@ -1,4 +1,4 @@
-"""The window process of row 6: `python -m tests.tools.benchmarks.hours_client HOURS SAMPLES` prints JSON."""
+"""The window process of `memory-growth`: `python -m tests.tools.benchmarks.hours_client HOURS SAMPLES` prints JSON."""
 
 import asyncio
 import ctypes

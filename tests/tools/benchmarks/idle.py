@@ -1,4 +1,4 @@
-"""Row 5: what a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
+"""What a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
 
 Each window is a process of its own, as large as a user's, and records. So is the gateway, which the demo contains.
 """
@@ -69,7 +69,7 @@ def measure(is_tiny: bool) -> list[Figure]:
         finally:
             served.terminate()
     return [
-        Figure("idle, the window visible", seen * 100, "% of a core", most=3, is_lowered=True),
+        Figure("idle, the window visible", seen * 100, "% of a core", most=3),
         Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
     ]
 

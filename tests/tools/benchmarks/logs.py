@@ -1,4 +1,4 @@
-"""Row 12: from the logs of three members under load to a recording with its incidents, compared with `jq`."""
+"""From the logs of three members under load to a recording with its incidents, compared with `jq`."""
 
 import os
 import random

@@ -1,4 +1,4 @@
-"""Row 14: the memory of a monitor whose gateway has many custom metrics.
+"""The memory of a monitor whose gateway has many custom metrics.
 
 As a program, it prints the MiB of its process after half of the messages and after all.
 """

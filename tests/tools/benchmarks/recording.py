@@ -1,4 +1,4 @@
-"""Row 7: a recorded week of three etcd members is opened, its incidents are listed, and its report is written."""
+"""A recorded week of three etcd members is opened, its incidents are listed, and its report is written."""
 
 import asyncio
 import hashlib

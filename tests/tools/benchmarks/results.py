@@ -16,7 +16,7 @@ FILE: Final = Path(__file__).with_name("results.json")
 
 
 class BenchmarkResult(msgspec.Struct, frozen=True):
-    """The figures of one row, when they were measured (UTC), and on what."""
+    """The figures of one benchmark, when they were measured (UTC), and on what."""
 
     date: str
     cores: int
@@ -25,8 +25,8 @@ class BenchmarkResult(msgspec.Struct, frozen=True):
     figures: tuple[Figure, ...]
 
 
-Results = dict[int, BenchmarkResult]
-"""By the number of the row."""
+Results = dict[str, BenchmarkResult]
+"""By the name of the benchmark."""
 
 
 def measured_now(figures: list[Figure]) -> BenchmarkResult:
@@ -41,8 +41,8 @@ def load() -> Results:
 
 
 def save(results: Results) -> None:
-    """Put these in the place of what was kept of the same rows."""
-    text = msgspec.json.encode(dict(sorted((load() | results).items())))
+    """Replace the kept results of these benchmarks."""
+    text = msgspec.json.encode(load() | results)
     # More digits than that are noise, in every comparison of two versions of the file.
     short = json.loads(text, parse_float=lambda number: float(f"{float(number):.6g}"))
     FILE.write_text(json.dumps(short, indent=1, ensure_ascii=False) + "\n", "utf-8")

@@ -1,4 +1,4 @@
-"""Row 4: from the start of the process to the first paint, and to live demo data in the widgets.
+"""From the start of the process to the first paint, and to live demo data in the widgets.
 
 The yardstick is a bare PySide6 + pyqtgraph window on the same loop library, started in turn with ours.
 """
@@ -104,7 +104,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     peer = Peer("a bare window", statistics.median(bare))
     return [
         Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
-        Figure("process start to live demo data", statistics.median(live), "s", most=3, peer=peer, is_lowered=True),
+        Figure("process start to live demo data", statistics.median(live), "s", most=3, peer=peer),
     ]
 
 

@@ -1,4 +1,4 @@
-"""The server process of row 3: one WebSocket over which messages come at a given rate.
+"""The server process of `busy-window`: one WebSocket over which messages come at a given rate.
 
 Nothing of ours and nothing of aiohttp's is in it, so that it is never what one waits for. Its port goes to stdout;
 `go N RATE` on stdin sends N messages of the guide's mix, RATE per second; then a line `sent` says in how many seconds.

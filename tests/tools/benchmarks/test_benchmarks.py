@@ -1,33 +1,49 @@
 """Each benchmark works."""
 
 import math
+import os
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
-from tests.e2e.etcd.cluster import ETCD
-from tests.e2e.nats.gateways import NATS_SERVER
+from tests.docs.performance import METHODS
 from tests.programs import missing, skip_unless_ci
-from tests.tools.benchmarks import __main__ as bench
-from tests.tools.benchmarks import clusters, fleet, logs
+from tests.tools.benchmarks.__main__ import BENCHMARKS
+from tests.tools.benchmarks.figure import Figure
+from tests.tools.benchmarks.words import verdict
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.real_server, pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")]
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")
-@pytest.mark.parametrize("row", bench.MEASURES)
-def test_benchmark_runs_at_a_tiny_size(row: int) -> None:
-    if bench.MEASURES[row].__module__ in {clusters.__name__, fleet.__name__} and not ETCD:
-        skip_unless_ci(missing("etcd"))
-    if bench.MEASURES[row] is fleet.measure and not NATS_SERVER:
-        skip_unless_ci(missing("NATS"))
-    if bench.MEASURES[row] is clusters.measure_one and not clusters.PROMETHEUS:
-        skip_unless_ci(missing("Prometheus"))
-    if bench.MEASURES[row] is logs.measure and not logs.JQ:
-        pytest.skip(missing("jq"))
+@pytest.mark.parametrize("name", BENCHMARKS)
+def test_benchmark_runs_at_a_tiny_size(name: str) -> None:
+    if absent := BENCHMARKS[name].absent_programs:
+        skip_unless_ci(missing(*absent))
     # A thread of its own, because some run an event loop, and pytest-asyncio owns that of this thread.
     with ThreadPoolExecutor(1) as thread:
-        figures = thread.submit(bench.MEASURES[row], True).result()
+        figures = thread.submit(BENCHMARKS[name].measure, True).result()
     assert figures
     assert all(math.isfinite(figure.judged) and figure.is_met is not None for figure in figures), figures
+
+
+def test_missing_server_is_named_before_anything_is_measured(tmp_path: Path) -> None:
+    command = [sys.executable, "-m", "tests.tools.benchmarks", "start", "isolation"]
+    environment = {**os.environ, "HELIOS_ETCD": str(tmp_path)}
+    done = subprocess.run(command, env=environment, cwd=Path(__file__).parents[3], capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr.startswith("isolation needs etcd. Run packaging/get-servers.sh")
+
+
+def test_verdict_names_every_figure_that_falls_short() -> None:
+    figures = [Figure(name, value, "s", most=1) for name, value in (("open", 2), ("list", 1), ("report", 3))]
+    assert verdict({"week": figures}).splitlines()[2:] == [
+        "- open (`week`): 2 s, target ≤ 1 s",
+        "- report (`week`): 3 s, target ≤ 1 s",
+    ]
+
+
+def test_page_describes_every_benchmark() -> None:
+    assert list(METHODS) == list(BENCHMARKS)

@@ -1,4 +1,4 @@
-"""Row 15: in the window of a recorded week, chips are clicked, words are filtered, and hours are zoomed to."""
+"""In the window of a recorded week, chips are clicked, words are filtered, and hours are zoomed to."""
 
 import os
 import subprocess

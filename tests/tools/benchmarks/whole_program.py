@@ -1,4 +1,4 @@
-"""The program with its window, on files of its own: what the client processes of rows 3 and 6 measure."""
+"""The program with its window, on files of its own: what `window_client.py` and `hours_client.py` measure."""
 
 import json
 from collections.abc import Awaitable, Callable

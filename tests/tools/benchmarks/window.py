@@ -1,4 +1,4 @@
-"""Row 3: the live window under load, all panels visible, everything recorded; the gateway is a process of its own."""
+"""The live window under load, all panels visible, everything recorded; the gateway is a process of its own."""
 
 import tempfile
 from collections.abc import Sequence
@@ -30,8 +30,8 @@ def measure(is_tiny: bool) -> list[Figure]:
     # If no click was answered, none was for the whole run.
     click_ms = max(found.clicks_s, default=found.took_s) * 1e3
     return [
-        Figure(f"{at}: response to a click, maximum", click_ms, "ms", most=100, is_lowered=True),
-        Figure(f"{at}: backlog at the end", found.took_s - sent_s, "s", most=1, is_lowered=True),
+        Figure(f"{at}: response to a click, maximum", click_ms, "ms", most=100),
+        Figure(f"{at}: backlog at the end", found.took_s - sent_s, "s", most=1),
         Figure(f"window at {spaced(FLOOD_HZ)} messages/s: lost or not recorded", flooded.lost, "messages", most=0),
     ]
 

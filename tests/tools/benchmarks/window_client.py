@@ -1,4 +1,4 @@
-"""The window process of row 3: it watches one gateway for some seconds, records all, and prints what it measured.
+"""The window process of `busy-window`: it watches one gateway briefly, records all, and prints what it measured.
 
 `python -m tests.tools.benchmarks.window_client PORT MESSAGES FOLDER` prints `ready` before the messages are
 due, and one JSON object at the end.

@@ -1,22 +1,22 @@
-"""Figures in words: the cells of their table, and the sentence that says which rows fall short."""
+"""Figures in words: the cells of their table, and the sentence that says which of them fall short."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final
 
 from tests.tools.benchmarks.figure import Figure, spaced
 
-COLUMNS: Final = ("#", "measure", "figure", "peer, same run", "target", "result")
+COLUMNS: Final = ("benchmark", "measure", "figure", "peer, same run", "target", "result")
 
 
-def cells(number: int, figure: Figure) -> tuple[str, ...]:
+def cells(name: str, figure: Figure) -> tuple[str, ...]:
     """One for each of `COLUMNS`. `×` is times the peer's number."""
     peer = figure.peer
     return (
-        str(number),
+        name,
         figure.measure,
         _measured(figure),
         "" if peer is None else f"{peer.name} {amount(peer.value, figure.unit)}",
-        f"{_target(figure)} †" if figure.is_lowered else _target(figure),
+        _target(figure),
         {None: "", True: "met", False: "SHORT"}[figure.is_met],
     )
 
@@ -44,14 +44,14 @@ def narrowest(figures: Iterable[Figure]) -> Figure:
     return max(figures, key=lambda figure: -1.0 if figure.share is None else figure.share)
 
 
-def verdict(rows: Mapping[int, Iterable[Figure]]) -> str:
-    """One sentence."""
-    worst = {number: narrowest(figures) for number, figures in rows.items()}
+def verdict(benchmarks: Mapping[str, Iterable[Figure]]) -> str:
+    """Return a sentence, and below it a Markdown list of all figures that fall short."""
     short = [
-        f"row {number} ({figure.measure}: {_measured(figure)}, target {_target(figure)})"
-        for number, figure in worst.items()
+        f"- {figure.measure} (`{name}`): {_measured(figure)}, target {_target(figure)}"
+        for name, figures in benchmarks.items()
+        for figure in figures
         if figure.is_met is False
     ]
     if not short:
-        return "Every row that was measured meets its target."
-    return f"{len(short)} {'row falls' if len(short) == 1 else 'rows fall'} short: {'; '.join(short)}."
+        return "Every figure that was measured meets its target."
+    return "\n".join([f"{len(short)} {'figure falls' if len(short) == 1 else 'figures fall'} short:", "", *short])
