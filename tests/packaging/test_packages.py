@@ -42,12 +42,15 @@ importlib.import_module = import_by_name
 sys.addaudithook(on_open)
 
 from helios_desktop.cli.terminal.app import TerminalView
-from helios_desktop.cli.terminal.view_state import Moments
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.cli.terminal.page import Choices
+from helios_desktop.plugins import register_plugins
 from tests.cli.terminal.played import PlayedMonitor
 
+register_plugins()
+
 async def use():
-    async with TerminalView(Moments(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:
+    async with TerminalView(ViewReader(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:
         await pilot.press("enter", "e", "question_mark")
 
 asyncio.run(use())

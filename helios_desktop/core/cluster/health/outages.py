@@ -267,7 +267,10 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
         is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
         paused_ns = rise.after_ns if outage.shortest_ns else _paused_until_ns(evidence, outage.began_ns[1], rise)
         lasted_ns = max(outage.lasted_ns, paused_ns if is_first else 0)
-        return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns)
+        is_found_late = evidence.now_ns - rise.at_ns > evidence.capabilities.status_period_ns
+        return replace(
+            outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy or is_found_late else evidence.now_ns
+        )
     # The last status of a dead leader counts as valid again during each attempt to connect to it.
     own = evidence.valid.get(leadership.leader or "")
     is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < evidence.now_ns
