@@ -2,6 +2,7 @@
 
 import gc
 import os
+import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,7 +18,7 @@ from tests.examples import IS_FUZZING
 from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
 register_plugins()
-pytest_plugins = ["tests.starvation", "tests.tiers"]
+pytest_plugins = ["pytester", "tests.starvation", "tests.tiers"]
 # Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
 sys.dont_write_bytecode = False
 
@@ -40,6 +41,12 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         sys.meta_path.insert(0, SkipQt())
     else:
         load_qt()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Look for the programs that the mark `needs` names, before any fixture uses them."""
+    if absent := [name for mark in item.iter_markers("needs") for name in mark.args if not shutil.which(name)]:
+        skip_unless_ci(missing(*absent))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

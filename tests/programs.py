@@ -52,10 +52,13 @@ def skip_unless_ci(reason: str) -> NoReturn:
     pytest.skip(reason, allow_module_level=True)
 
 
-def needs(*programs: str) -> pytest.MarkDecorator:
-    """Return a mark that skips a test unless these programs are installed."""
-    absent = [name for name in programs if not shutil.which(name)]
-    return pytest.mark.skipif(bool(absent), reason=missing(*absent))
+def find_program(name: str) -> str:
+    """Return the path of a program. Without it, skip the test, or fail in CI."""
+    return shutil.which(name) or skip_unless_ci(missing(name))
+
+
+needs: Final = pytest.mark.needs
+"""A mark with the names of the programs that a test cannot do without."""
 
 
 class SkipQt:

@@ -1,7 +1,6 @@
 """Man pages and shell completion contain all commands and options, and work in each shell."""
 
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,7 +10,7 @@ import pytest
 
 from helios_packaging import documents
 from helios_packaging.documents import DESKTOP, GATEWAY, commands
-from tests.programs import missing
+from tests.programs import find_program
 
 pytestmark = pytest.mark.slow
 
@@ -62,7 +61,7 @@ def folder(tmp_path: Path) -> Path:
 
 def shell(name: str, folder: Path, script: str, *arguments: str) -> list[str]:
     """Run a script and return its output lines. Skip the test if the shell is not installed."""
-    program = shutil.which(name) or pytest.skip(missing(name))
+    program = find_program(name)
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     process = subprocess.run(
         [program, "-c", script, *arguments], cwd=folder, env=environment, capture_output=True, text=True, timeout=180

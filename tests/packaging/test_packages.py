@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import tomllib
@@ -16,7 +15,7 @@ import pytest
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
 from tests.cli.command_line import parse
-from tests.programs import missing
+from tests.programs import find_program
 
 pytestmark = pytest.mark.slow
 
@@ -68,11 +67,6 @@ def read_xml(text: str) -> ET.Element:
     return ET.fromstring(text.partition("?>")[2])  # noqa: S314 - the file is our own
 
 
-def tool(name: str) -> str:
-    """Return the path of a program. Skip the test if it is not installed."""
-    return shutil.which(name) or pytest.skip(missing(name))
-
-
 def check_succeeds(*command: str | Path) -> None:
     process = subprocess.run(command, capture_output=True, text=True)
     assert process.returncode == 0, process.stdout + process.stderr
@@ -122,7 +116,7 @@ def test_packages_use_the_tested_dependency_versions() -> None:
 
 
 def test_desktop_entry_is_valid() -> None:
-    check_succeeds(tool("desktop-file-validate"), LINUX / "helios-desktop.desktop")
+    check_succeeds(find_program("desktop-file-validate"), LINUX / "helios-desktop.desktop")
 
 
 def test_desktop_entry_uses_valid_command_lines(desktop: ConfigParser) -> None:
@@ -148,7 +142,9 @@ def test_appstream_metadata_is_valid(tmp_path: Path) -> None:
     path = tmp_path / "helios-desktop.metainfo.xml"
     path.write_text(metainfo(project()["version"], "2026-01-01"))
     # The project has no domain for a reverse-DNS id.
-    check_succeeds(tool("appstreamcli"), "validate", "--no-net", "--override=cid-desktopapp-is-not-rdns=info", path)
+    check_succeeds(
+        find_program("appstreamcli"), "validate", "--no-net", "--override=cid-desktopapp-is-not-rdns=info", path
+    )
 
 
 def test_systemd_unit_is_valid(tmp_path: Path) -> None:
@@ -156,7 +152,7 @@ def test_systemd_unit_is_valid(tmp_path: Path) -> None:
     assert "/usr/bin/helios-gateway --config /etc/helios-gateway.toml" in text
     unit = tmp_path / "helios-gateway.service"
     unit.write_text(text.replace("/usr/bin/helios-gateway", "/bin/true"))
-    check_succeeds(tool("systemd-analyze"), "verify", "--man=no", unit)
+    check_succeeds(find_program("systemd-analyze"), "verify", "--man=no", unit)
 
 
 def test_packaged_files_exist() -> None:

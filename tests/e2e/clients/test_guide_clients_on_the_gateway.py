@@ -28,7 +28,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from tests.e2e.etcd.cluster import Cluster, until
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
-from tests.programs import needs
+from tests.programs import needs, skip_unless_ci
 
 __all__ = ["create_cluster", "etcd_version"]
 
@@ -65,7 +65,7 @@ def port_8080() -> Iterator[None]:
                 probe.bind(("127.0.0.1", PORT))
                 probe.listen()
             except OSError:
-                pytest.skip("port 8080, which the guide's clients name, is taken")
+                skip_unless_ci("port 8080, which the guide's clients name, is taken")
         yield
 
 

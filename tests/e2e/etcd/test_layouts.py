@@ -17,7 +17,7 @@ def _can_build(etcd_version: str) -> None:
         skip_unless_ci(missing("etcd"))
     trial = " ".join((*UNSHARE, "sh -c 'ip link set lo up && mount -t tmpfs trial /tmp'"))
     if subprocess.run(["sh", "-c", trial], capture_output=True, check=False).returncode:
-        pytest.skip("this needs Linux with user namespaces")
+        skip_unless_ci("this needs Linux with user namespaces")
 
 
 @pytest.mark.fuzz

@@ -22,7 +22,7 @@ from helios_desktop.core.sources.net.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
-from tests.programs import missing
+from tests.programs import missing, skip_unless_ci
 from tests.tools.truth.actual import UNKNOWN
 from tests.tools.truth.run import statements as all_statements
 
@@ -247,9 +247,9 @@ async def slow_disk(member: EtcdMember, delay_s: float) -> None:
     try:
         await member.slow_disk(delay_s)
     except FileNotFoundError:
-        pytest.skip(missing("strace"))
+        skip_unless_ci(missing("strace"))
     except OSError as error:
-        pytest.skip(f"a slow disk needs strace, which must be allowed to attach to a process: {error}")
+        skip_unless_ci(f"a slow disk needs strace, which must be allowed to attach to a process: {error}")
 
 
 async def write_until_noticed(cluster: Cluster, watch: Watch) -> None:

@@ -10,7 +10,7 @@ import pytest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
-from tests.programs import missing
+from tests.programs import needs
 from tests.qt.recordings import Until
 
 pytest.importorskip("dbus_fast", reason="only Linux uses D-Bus")
@@ -19,10 +19,10 @@ from dbus_fast import Variant
 from jeepney.wrappers import new_error, new_method_return
 
 from helios_desktop.qt.alerts.notification_service import NotificationService, notify_message
-from tests.qt.notification_daemon import DBUS_DAEMON, notification_daemon, session_bus
+from tests.qt.notification_daemon import notification_daemon, session_bus
 
 ICON = Path("/usr/share/icons/helios.svg")
-needs_bus = pytest.mark.skipif(DBUS_DAEMON is None, reason=missing("dbus-daemon"))
+needs_bus = needs("dbus-daemon")
 LOST = Notice("prod-eu: No leader", "<b>node1</b> & others", "critical", "dialog-error")
 
 

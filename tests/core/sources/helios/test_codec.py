@@ -244,8 +244,6 @@ def test_rest_responses_are_decoded_as_bodies(
     captures: Path, role: str, path: str, message_type: str, kind: type
 ) -> None:
     answers = json.loads((captures / f"rest_{role}.json").read_text("utf-8"))
-    if path not in answers:
-        pytest.skip(f"{path} was not captured on a {role}")
     assert isinstance(decode_body(message_type, json.dumps(answers[path]["body"])), kind)
 
 
