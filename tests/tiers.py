@@ -1,24 +1,28 @@
 """A pytest plugin that divides the tests into the quick tier of `make test` and the slow one of `make check`.
 
-A test is slow if it has the mark `slow` or `real_server`. With `slow(keep_every=10)`, each tenth case of a
-parametrized test stays quick, or each tenth test of a module that has the mark.
+A test is slow if it has the mark `slow` or `real_server`; a single case gets it by `pytest.param(..., marks=...)`.
 Without `--tier`, pytest runs the quick tier, or all tests in the paths that it is given.
 """
 
 import os
 import re
-from collections import Counter
-from collections.abc import Generator
-from contextlib import nullcontext
-from itertools import chain
+from collections.abc import Generator, Iterable
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import pytest
 from filelock import FileLock
 
-_SLOW_MODULE: Final = re.compile(r"^pytestmark = \[?[^\]=]*mark\.(slow|real_server)\b(?!\()", re.MULTILINE)
+_SLOW_MODULE: Final = re.compile(r"^pytestmark = \[?[^\]=]*mark\.(slow|real_server)\b", re.MULTILINE)
 _MAX_WORKERS: Final = 8
+
+
+def slow_except(cases: Iterable[str], *quick: str) -> list[Any]:
+    """Return the cases for `parametrize`, all marked `slow` but the named ones. A wrong name is a `ValueError`."""
+    names = list(cases)
+    if unknown := set(quick).difference(names):
+        raise ValueError(f"These cases do not exist: {sorted(unknown)}")
+    return [pytest.param(name, marks=() if name in quick else pytest.mark.slow) for name in names]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -48,15 +52,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Deselect the other tier."""
     if _tier(config) == "all":
         return
-    cases: Counter[str] = Counter()
     tiers: dict[str, list[pytest.Item]] = {"quick": [], "slow": []}
     for item in items:
-        marks = chain(item.iter_markers_with_node("real_server"), item.iter_markers_with_node("slow"))
-        node, mark = next(marks, (item, None))
-        marked = node.nodeid.partition("[")[0]
-        is_kept = mark is None or ("keep_every" in mark.kwargs and cases[marked] % mark.kwargs["keep_every"] == 0)
-        cases[marked] += 1
-        tiers["quick" if is_kept else "slow"].append(item)
+        is_slow = item.get_closest_marker("slow") or item.get_closest_marker("real_server")
+        tiers["slow" if is_slow else "quick"].append(item)
     items[:] = tiers.pop(_tier(config))
     config.hook.pytest_deselected(items=tiers.popitem()[1])
 
@@ -64,7 +63,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """Run the tests with real servers one at a time. Their time limit begins after the wait."""
-    is_shared = item.get_closest_marker("real_server") is not None and "PYTEST_XDIST_WORKER" in os.environ
+    if item.get_closest_marker("real_server") is None or "PYTEST_XDIST_WORKER" not in os.environ:
+        return (yield)
     # Each worker has its temporary folder inside the one of the run.
-    with FileLock(Path(item.config.option.basetemp).with_name("server.lock")) if is_shared else nullcontext():
+    # A singleton can be acquired again, which the second run of a starved test does.
+    with FileLock(Path(item.config.option.basetemp).with_name("server.lock"), is_singleton=True):
         return (yield)

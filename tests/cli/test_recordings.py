@@ -35,8 +35,6 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.cli.scripted import OutputStream
 from tests.core.export.story import NS, START_NS, frame, story, write_journal
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 
 @pytest.fixture
 def recorded(tmp_path: Path) -> tuple[Path, list[Event]]:

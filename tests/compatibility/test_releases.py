@@ -68,7 +68,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
 
 
 @pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
-@pytest.mark.slow(keep_every=3)
+@pytest.mark.slow
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}

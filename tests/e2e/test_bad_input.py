@@ -98,6 +98,7 @@ def stop_node(url: str, node: str) -> None:
         assert response.status == 200
 
 
+@pytest.mark.slow
 @posix_files
 def test_file_system_without_write_support(shell: Shell) -> None:
     done = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")

@@ -12,7 +12,7 @@ from tests.core.export.reported import read_page, section
 from tests.etcd.logs.real_logs import real_lines
 from tests.etcd.logs.written import LEADER, written
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 Shell = Any  # the class is in conftest, which cannot be imported
 

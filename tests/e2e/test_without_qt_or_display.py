@@ -10,7 +10,7 @@ from tests.e2e.conftest import given_time
 from tests.programs import needs_qt
 from tests.systems import bare_environment
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 WITHOUT_QT = """
 import sys

@@ -52,6 +52,7 @@ async def use():
     async with TerminalView(ViewReader(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:
         await pilot.press("enter", "e", "question_mark")
 
+register_plugins()
 asyncio.run(use())
 print(*used)
 """

@@ -20,7 +20,7 @@ from helios_desktop.qt.widgets.dialogs import show_dialog
 from tests.qt.recordings import Until
 from tests.systems import posix_processes
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def run_program(body: str) -> subprocess.CompletedProcess[str]:

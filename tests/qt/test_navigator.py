@@ -321,6 +321,7 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 # Opening
 
 
+@pytest.mark.slow
 async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path, until: Until) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "cp2.log"]
     files = [QUrl.fromLocalFile(str(path)) for path in paths]
@@ -340,6 +341,7 @@ async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_
     await until(lambda: host.recordings == paths)
 
 
+@pytest.mark.slow
 async def test_error_opening_a_recording_is_shown_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:

@@ -21,7 +21,7 @@ from tests.cli.scripted import monitor_of
 from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
 from tests.core.export.story import write_journal
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def run(scene: Scene, seconds: int, *stopped: str) -> None:

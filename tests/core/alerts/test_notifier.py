@@ -26,7 +26,7 @@ from tests.core.alerts.test_channels import KEY, Chat, chat, environment, python
 from tests.core.cluster.scene import NS
 from tests.gateway.served import until
 
-pytestmark = pytest.mark.slow(keep_every=3)
+pytestmark = pytest.mark.slow
 
 __all__ = ["chat", "environment"]
 

@@ -105,6 +105,7 @@ class Watchers:
             notifier.merge({key: with_delivery(notifier.shared_log[key], WEBHOOK, notification)})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_orderly", [True, False])
 @pytest.mark.parametrize("seed", range(20))
 def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderly: bool) -> None:

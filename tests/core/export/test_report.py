@@ -31,8 +31,6 @@ from tests.etcd.live.captures import observations as etcd_observations
 from tests.etcd.live.polled import without_metrics
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 STORY = ["Impact on writes", "Timeline", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 
@@ -194,6 +192,7 @@ def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     assert "probably stopped, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
 
 
+@pytest.mark.slow
 def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     scene = three_live()
     play_seconds(scene, 60)
@@ -257,6 +256,7 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     assert lanes(page)[-1].startswith("leader, term 6")
 
 
+@pytest.mark.slow
 def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_path: Path) -> None:
     old = tmp_path / "old.helios"
     old.write_bytes(stopped.read_bytes())
@@ -277,6 +277,7 @@ def test_simulated_data_is_labelled(tmp_path: Path) -> None:
     assert page.one("span", class_="environment").text == "DEMO"
 
 
+@pytest.mark.slow
 def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
     page = report(stopped, event_filter=EventFilter(types=frozenset({"term_change", "node_reachable"})))
     events = section(page, "Events and evidence")

@@ -16,7 +16,7 @@ from tests.core.export.reported import Element, record, report, section
 from tests.etcd.logs.real_logs import real_lines
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def findings(page: Element) -> dict[str, str]:

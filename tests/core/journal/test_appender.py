@@ -36,8 +36,6 @@ from tests.core.journal.recording import (
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 from tests.systems import removes_open_file
 
-pytestmark = pytest.mark.slow(keep_every=3)
-
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
 

@@ -23,8 +23,6 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.system import threads
 from tests.fixtures.journals import hostile
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"
 
 WRONG_VALUES = (
@@ -131,7 +129,7 @@ def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recordin
         assert position_at(changed, 100).projection.state == position_at(reader, 100).projection.state
 
 
-@pytest.mark.slow(keep_every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
 def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
     hostile.CONTENTS[name](recording)
@@ -139,7 +137,6 @@ def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> N
         list(reader.observations())
 
 
-@pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "inflate" not in name)])
 def test_rebuild_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
     {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)
@@ -148,7 +145,7 @@ def test_rebuild_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, na
     assert {path.name for path in tmp_path.iterdir()} <= {"a.helios", "new.helios"}
 
 
-@pytest.mark.slow(keep_every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("wrong", WRONG_VALUES)
 def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
     column, _blank, value = wrong.partition(" ")

@@ -21,8 +21,6 @@ from helios_desktop.core.model.observation import ClockChange, tick
 from tests.core.journal.checks import check_whole, event_numbers, observation_numbers
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 
-pytestmark = pytest.mark.slow(keep_every=3)
-
 SEGMENT: Final = 100
 SEGMENT_S: Final = SEGMENT * APART_NS / NS
 DAY_NS: Final = 86_400 * NS

@@ -35,7 +35,7 @@ from tests.core.cluster.scene import captured
 from tests.core.export import reported
 from tests.core.journal.checks import check_whole
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 class Pair:
@@ -96,7 +96,6 @@ def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pai
     return Pair([replace(one, received_ns=one.received_ns + number) for number, one in enumerate(seen)], tmp_path)
 
 
-@pytest.mark.slow(keep_every=7)
 @pytest.mark.parametrize("seed", range(8))
 async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: int) -> None:
     rng = Random(seed)

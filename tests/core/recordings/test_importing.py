@@ -109,6 +109,7 @@ def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:
         assert read_manifest(reader).remarks == remarks
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_an_error_or_a_cancellation(tmp_path: Path) -> None:
     def cancel(_done: int, _total: int) -> None:
         if any(tmp_path.iterdir()):  # while the recording is written

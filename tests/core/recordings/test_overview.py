@@ -18,8 +18,6 @@ from tests.core.journal.stream import APART_NS, ObservationStream
 from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on, journal
 from tests.qt.scene import NS, START_S
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 
 @pytest.fixture
 async def path(tmp_path: Path) -> Path:

@@ -14,7 +14,7 @@ from helios_desktop.core.recordings.state_at import EmptyError
 from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, events_of, journal
 from tests.qt.scene import NS, START_S, Story
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 END_S = START_S + FIRST_RUN_S
 BEGIN_S = END_S + BETWEEN_S

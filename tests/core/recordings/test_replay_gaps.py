@@ -61,6 +61,7 @@ def recorded(tmp_path: Path) -> JournalWithGaps:
     return JournalWithGaps(tmp_path / "a.journal")
 
 
+@pytest.mark.slow
 async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     story = await recorded.begin()
     await recorded.lose_some(story)

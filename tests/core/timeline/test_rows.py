@@ -121,6 +121,7 @@ def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
     assert not [text for text in said(timeline, RowKind.OTHER) if "membership" in text]
 
 
+@pytest.mark.slow
 def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed(tmp_path: Path) -> None:
     observations = read_recording(RECORDINGS / "etcd-5.json.xz").observations
     begun = [seen for seen in observations if seen.received_ns < observations[0].received_ns + 100 * NS]

@@ -44,6 +44,7 @@ async def test_python_client_connects_with_the_token_in_query_or_header(gateway_
         assert first.close_code == 4001
 
 
+@pytest.mark.slow
 async def test_python_client_reports_a_leader_change(gateway_url: str, token: str) -> None:
     url = gateway_url.replace("http", "ws") + "/ws/cluster"
     headers = {"Authorization": f"Bearer {token}"}

@@ -99,7 +99,7 @@ def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1", layout: st
     return [step.command for cause in RULES for over_ns in (None, NS) for step in steps_for(cause, "b", state, over_ns)]
 
 
-@pytest.mark.slow(keep_every=7)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "hostile", ["sh -c 'planted'", "$(planted)", "a;planted", "a\nplanted", "planted\\", "planted\x1b[2K", "{planted}"]
 )

@@ -8,8 +8,6 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.report import Role
 from tests.etcd.live.captures import played, state_at
 
-pytestmark = pytest.mark.slow(keep_every=3)
-
 
 def bodies_of(name: str) -> list[object]:
     return [event.body for _t, _state, events in played(name) for event in events]

@@ -218,7 +218,6 @@ async def test_behind_a_proxy_no_client_counts_as_local(serve: Serve) -> None:
         assert served.gateway.cluster.is_running("node1")
 
 
-@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("path", ["/api/auth/login", "/ws/cluster", "/healthz", "/metrics", "/nowhere"])
 @pytest.mark.parametrize(
     ("name", "value"),

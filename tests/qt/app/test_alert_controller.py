@@ -28,7 +28,7 @@ from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, Story
 from tests.qt.user import choose_action
 
-pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 class Desk(NamedTuple):

@@ -16,7 +16,7 @@ from tests.qt.recordings import Until, go_on, written
 from tests.qt.scene import Story
 from tests.qt.user import choose_action, click, press
 
-pytestmark = [pytest.mark.slow(keep_every=4), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 LIVE = ("Demo [DEMO] · Helios", "Pause")
 

@@ -23,7 +23,7 @@ from tests.qt.recordings import Until
 from tests.qt.user import choose_action, click
 
 pytestmark = [
-    pytest.mark.slow(keep_every=5),
+    pytest.mark.slow,
     pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True),
 ]
 

@@ -49,6 +49,7 @@ async def monitor(host: WindowHost, server: GuideServer, until: Until) -> Monito
     return connected
 
 
+@pytest.mark.slow
 async def test_not_connected_counts_from_the_end_of_the_connection(
     host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
 ) -> None:
@@ -60,6 +61,7 @@ async def test_not_connected_counts_from_the_end_of_the_connection(
     assert says(host, "It is unknown whether writes work.")()
 
 
+@pytest.mark.slow
 async def test_election_during_a_gap_happened_by_the_reconnect(
     host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
 ) -> None:
@@ -71,6 +73,7 @@ async def test_election_during_a_gap_happened_by_the_reconnect(
     await until(lambda: "node2 became leader, term 6 (by this time)" in timeline(host.window))
 
 
+@pytest.mark.slow
 async def test_tile_follows_state_changes_without_statuses(
     host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
 ) -> None:
@@ -84,6 +87,7 @@ async def test_tile_follows_state_changes_without_statuses(
     await until(lambda: tiles["node1"].tile.state == "was follower")
 
 
+@pytest.mark.slow
 async def test_adding_a_gateway_keeps_the_history(
     host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
 ) -> None:
@@ -100,6 +104,7 @@ async def test_adding_a_gateway_keeps_the_history(
         await until(lambda: "Failed to retrieve" in timeline(window))
 
 
+@pytest.mark.slow
 async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest.LogCaptureFixture) -> None:
     assert not [record.message for record in caplog.get_records("setup") if record.levelno >= logging.WARNING]
 
@@ -136,6 +141,7 @@ async def test_server_that_requires_a_login_opens_the_dialog(
     await until(says(host, "The server requires a login"))
 
 
+@pytest.mark.slow
 async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
     host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
 ) -> None:

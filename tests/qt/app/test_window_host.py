@@ -27,7 +27,7 @@ from tests.etcd.logs.real_logs import REAL
 from tests.qt.recordings import Until
 from tests.qt.user import choose_action, click, press
 
-pytestmark = [pytest.mark.slow(keep_every=3), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 def cluster(name: str, port: int) -> ClusterConfig:

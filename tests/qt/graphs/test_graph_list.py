@@ -16,7 +16,7 @@ from tests.qt.graphs.driver import place
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
 
-pytestmark = pytest.mark.slow(keep_every=3)
+pytestmark = pytest.mark.slow
 
 NODES = ("node1", "node2", "node3")
 

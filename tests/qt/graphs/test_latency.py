@@ -12,8 +12,6 @@ from tests.qt.graphs.driver import drawn, graph, latency_report, run, samples
 from tests.qt.recordings import go_on
 from tests.qt.scene import Story, show
 
-pytestmark = pytest.mark.slow(keep_every=2)
-
 
 def entries(menu: QComboBox) -> list[str]:
     assert menu.isVisible()

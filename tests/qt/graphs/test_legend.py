@@ -9,8 +9,6 @@ from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run, tip
 from tests.qt.recordings import go_on
 from tests.qt.scene import NS, START_S, Story, show
 
-pytestmark = pytest.mark.slow(keep_every=2)
-
 
 @pytest.fixture
 def spike(panel: GraphsPanel, live: Story) -> None:

@@ -13,8 +13,6 @@ from tests.qt import user
 from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
 from tests.qt.scene import NS, START_S, Story, show
 
-pytestmark = pytest.mark.slow(keep_every=2)
-
 
 @pytest.fixture(autouse=True)
 def _shown(panel: GraphsPanel, live: Story) -> None:

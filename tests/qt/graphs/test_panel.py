@@ -45,8 +45,6 @@ from tests.qt.scene import NS, START_S, Story, show, view_of
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
-pytestmark = pytest.mark.slow(keep_every=2)
-
 # --- Values -----------------------------------------------------------------------------------------------------------
 
 
@@ -88,6 +86,7 @@ def test_axis_includes_an_old_peak(
     assert graph(panel).axis.is_log is is_log
 
 
+@pytest.mark.slow
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     story = await no_quorum(tmp_path)
     show(view, story.monitor)
@@ -124,6 +123,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert Topic.LATENCY in live.monitor.topics
 
 
+@pytest.mark.slow
 def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
@@ -386,6 +386,7 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: St
     assert replayed in loader.known(view_of(live), live.monitor, scale)
 
 
+@pytest.mark.slow
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
     view: ViewContext, recorded: Story, until: Until
 ) -> None:
@@ -406,6 +407,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await replay.close()
 
 
+@pytest.mark.slow
 async def test_live_graphs_have_all_samples_of_yesterday(
     panel: GraphsPanel, actions: GraphActions, tmp_path: Path, until: Until
 ) -> None:

@@ -24,7 +24,7 @@ from tests.qt.rings import Ring
 from tests.qt.scene import FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 
-pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 Explain = Callable[[Story], IncidentDetails]
 
 

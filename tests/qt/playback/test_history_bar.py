@@ -26,8 +26,6 @@ from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, show
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 FIRST = 1_700_000_000 * NS
 MINUTE = 60 * NS
 LAST = FIRST + 20 * MINUTE

@@ -21,7 +21,7 @@ from tests.qt.user import click, click_row, press
 from tests.qt.window.steps import click_event
 
 pytestmark = [
-    pytest.mark.slow(keep_every=5),
+    pytest.mark.slow,
     pytest.mark.qt_log_ignore("propagateSizeHints", extend=True),
     pytest.mark.qt_log_ignore(r"raise\(\)", extend=True),
 ]

@@ -110,6 +110,7 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: U
     assert "Report saved" not in window.panels.banner.text
 
 
+@pytest.mark.slow
 async def test_cancel_stops_saving_and_leaves_no_file(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -227,6 +228,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     export.reject()
 
 
+@pytest.mark.slow
 async def test_report_shows_its_progress_and_can_be_cancelled(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -242,6 +244,7 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
     assert not (tmp_path / "endless.html").exists()
 
 
+@pytest.mark.slow
 async def test_dialog_that_writes_does_not_cancel_a_logout(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -230,6 +230,7 @@ async def test_unwritable_file_is_reported_inline_and_can_be_retried(
     assert (tmp_path / "out.jsonl").is_file()
 
 
+@pytest.mark.slow
 async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(40_000)])
     path = tmp_path / "out.jsonl"

@@ -121,6 +121,7 @@ async def test_steps_of_connecting_are_listed_on_request(desk: Desk) -> None:
     assert desk.header.chips.buttons[RowKind.STEPS].isVisible()
 
 
+@pytest.mark.slow
 async def test_only_neighbours_are_folded_and_a_click_lists_them(desk: Desk) -> None:
     await desk.errors(["again", "disk full", "again", "again"])
     await desk.chip(RowKind.ERRORS)
@@ -149,6 +150,7 @@ async def test_days_have_headings_that_the_arrows_skip(desk: Desk) -> None:
     assert "Yesterday" in desk.window.panels.inspector.text.plain_text
 
 
+@pytest.mark.slow
 async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: Desk, until: Until) -> None:
     monitor, first_ns = past.story.monitor, past.story.monitor.now_ns()
     past.story.now_s += 2 * 3_600
@@ -174,6 +176,7 @@ async def test_click_opens_the_message_and_all_chips_fit_beside_it(desk: Desk) -
     assert desk.window.panels.side.is_open("inspector")
 
 
+@pytest.mark.slow
 async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) -> None:
     elect(past.story)
     go_on(past.story, 3, leader="node2", term=5, nodes=("node2", "node3"))
@@ -191,12 +194,14 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) 
     assert any(row.incident for row in rows)
 
 
+@pytest.mark.slow
 async def test_previous_incident_is_opened_and_its_row_selected(past: Desk) -> None:
     user.press(past.window, "Ctrl+Shift+G")
     await past.until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
     assert past.window.panels.side.is_open("why")
 
 
+@pytest.mark.slow
 async def test_bookmark_is_a_row_at_the_selected_time(past: Desk) -> None:
     past.click("Recording started")
     selected = past.rows.current
@@ -222,6 +227,7 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(desk: Desk) -> None:
     assert desk.rows.newer.isHidden()
 
 
+@pytest.mark.slow
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(desk: Desk) -> None:
     await desk.errors(faults(range(3 * STEP)))
     user.click(desk.header.search_button)
@@ -246,6 +252,7 @@ async def test_timeline_scrolls_to_a_time_that_is_not_loaded(desk: Desk) -> None
     assert desk.rows.newer.isVisible()
 
 
+@pytest.mark.slow
 async def test_only_a_range_that_the_user_chose_limits_the_rows(desk: Desk) -> None:
     await desk.errors(["old"])
     old_s, chip = desk.story.now_s, desk.header.chips.buttons[RowKind.ERRORS]
@@ -305,6 +312,7 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(desk: Desk
     assert desk.header.search.text() == "-node:node2"
 
 
+@pytest.mark.slow
 async def test_mistakes_in_the_filter_are_explained(desk: Desk) -> None:
     await desk.errors(["a" * 60 + "!"])
     user.press(desk.window, "Ctrl+F")
@@ -335,6 +343,7 @@ async def test_export_key_works_in_the_filter(desk: Desk) -> None:
     desk.window.findChildren(ExportDialog)[0].close()
 
 
+@pytest.mark.slow
 async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path: Path) -> None:
     path = past.story.monitor.recording_path
     assert path is not None

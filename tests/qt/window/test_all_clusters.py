@@ -20,7 +20,7 @@ from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.qt.user import choose_action, click, press
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
 
@@ -117,7 +117,6 @@ async def test_ctrl_p_does_not_pause_a_cluster_behind_the_page_with_all_clusters
     assert not window.view.is_paused
 
 
-@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize(("environment", "is_filled"), [("prod", True), ("PRD", True), ("LIVE", True), ("DEV", False)])
 async def test_production_label_is_filled_on_a_card(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool

@@ -61,6 +61,7 @@ async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApp
         assert len(stage.window.panels.nodes.tiles) == 9
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("then", ["", "hold", "replay"])
 async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, then: str) -> None:
     async def seven(appender: JournalAppender) -> GalleryCluster:
@@ -76,12 +77,14 @@ async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, th
         assert len(panels.charts.graphs) == 2
 
 
+@pytest.mark.slow
 async def test_splitter_can_be_seen(qapp: QApplication) -> None:
     async with staged(qapp, STATES["live"], DARK) as stage:
         handle = stage.window.panels.splitter.handle(1).grab().toImage()
         assert handle.pixelColor(handle.rect().center()) == DARK.mark
 
 
+@pytest.mark.slow
 async def test_node10_comes_after_node9(qapp: QApplication) -> None:
     names = [f"node{number}" for number in range(8, 13)]
     async with staged(qapp, State("node10", lambda appender: elected(*names, appender=appender)), DARK) as stage:

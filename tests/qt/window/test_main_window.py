@@ -40,7 +40,7 @@ from tests.qt.window.steps import click_event, loaded, manage
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
-pytestmark = [pytest.mark.slow(keep_every=2), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 @pytest.fixture
@@ -212,6 +212,7 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
     dialog.reject()
 
 
+@pytest.mark.slow
 async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost, until: Until) -> None:
     story = follower()
     story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
@@ -299,6 +300,7 @@ def turn_wheel(widget: QWidget, notches: int) -> None:
     QApplication.sendEvent(widget, event)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
 async def test_present_is_in_view_whatever_the_user_holds(
     watching: MainWindow, live: Story, held: str, until: Until
@@ -380,6 +382,7 @@ async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow,
 # Looks and layout
 
 
+@pytest.mark.slow
 async def test_theme_is_saved_and_applied_to_all_widgets(
     qapp: QApplication, watching: MainWindow, host: FakeHost
 ) -> None:
@@ -389,6 +392,7 @@ async def test_theme_is_saved_and_applied_to_all_widgets(
     assert host.settings.current.window.theme == "light"
 
 
+@pytest.mark.slow
 async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host: FakeHost) -> None:
     click(watching.panels.header.pause)
     choose_action(watching.commands["times.local"])
@@ -414,6 +418,7 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
     assert not window.panels.banner.isVisible()
 
 
+@pytest.mark.slow
 async def test_window_follows_the_files_of_settings_and_saved_clusters(
     watching: MainWindow, host: FakeHost, until: Until
 ) -> None:
@@ -474,6 +479,7 @@ async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) ->
         assert menu.actions() or not menu.isEnabled(), menu.title()
 
 
+@pytest.mark.slow
 async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     watching: MainWindow, host: FakeHost, live: Story, settings: QSettings
 ) -> None:
@@ -518,6 +524,7 @@ async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, unt
     assert open_dialog(window) is None
 
 
+@pytest.mark.slow
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
     choose_action(watching.commands["settings.show"])

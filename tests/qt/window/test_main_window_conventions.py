@@ -3,6 +3,7 @@
 import string
 from dataclasses import replace
 
+import pytest
 from PySide6.QtCore import QPoint, Qt, QUrl
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QMessageBox, QSplitter
@@ -25,6 +26,7 @@ def drag(splitter: QSplitter, by: QPoint) -> None:
     QTest.mouseRelease(handle, Qt.MouseButton.LeftButton)
 
 
+@pytest.mark.slow
 async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> None:
     assert watching.menuBar().isVisible()
     choose_action(watching.commands["help.docs"])
@@ -44,6 +46,7 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
     assert not any(dialog.isVisible() for dialog in watching.findChildren(QDialog))
 
 
+@pytest.mark.slow
 async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow, until: Until) -> None:
     panels = watching.panels
     watching.pacer.refresh()
@@ -68,6 +71,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
     assert side.width() == chosen < before - 40
 
 
+@pytest.mark.slow
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
     show(watching.view, live.monitor)

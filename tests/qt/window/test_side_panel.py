@@ -14,7 +14,7 @@ from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click
 
-pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
 
 
 @pytest.fixture

@@ -19,8 +19,6 @@ from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import manage
 
-pytestmark = pytest.mark.slow(keep_every=3)
-
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
 STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
 
@@ -99,6 +97,7 @@ async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: Fa
     assert window.start_page.undo.isHidden()
 
 
+@pytest.mark.slow
 async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
     show(window.view, live.monitor)
     for go_back in (partial(click, window.start_page.back), partial(press, window, "Esc")):
@@ -110,6 +109,7 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
     assert window.start_page.back.isHidden()
 
 
+@pytest.mark.slow
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
@@ -127,6 +127,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     await until(lambda: "never reached, Not opened yet, Nothing recorded" in other.accessibleName())
 
 
+@pytest.mark.slow
 async def test_recent_recordings_are_listed_and_open_again(
     window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, until: Until
 ) -> None:
@@ -146,6 +147,7 @@ async def test_recent_recordings_are_listed_and_open_again(
     await until(lambda: host.recordings == [path])
 
 
+@pytest.mark.slow
 async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     window: MainWindow, host: FakeHost, recorded: Story, until: Until
 ) -> None:

@@ -83,7 +83,7 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
     assert traffic_text(state, Topic.PEER_CHANGES, now_ns) == "no messages yet"
 
 
-@pytest.mark.slow(keep_every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("topic", Topic)
 async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
     made = SimulatedStory()

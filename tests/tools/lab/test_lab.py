@@ -6,6 +6,7 @@ from typing import Final
 
 import pytest
 
+from tests.tiers import slow_except
 from tests.tools.histories import CHANGED, text_file
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.history_judge import truth_lines
@@ -36,8 +37,7 @@ SLOW_MISTAKES: Final = {
 """What a monitor is known to get wrong instead, if it polls half as often."""
 
 
-@pytest.mark.slow(keep_every=10)
-@pytest.mark.parametrize("name", RUNS)
+@pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader", "split-two-three", "disk-hangs-leader"))
 def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
     assert path.exists(), "run the fault, and keep its recording: see docs/contributing/labs.md"

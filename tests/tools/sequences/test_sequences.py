@@ -7,6 +7,7 @@ from typing import Final
 
 import pytest
 
+from tests.tiers import slow_except
 from tests.tools.histories import CHANGED, text_file
 from tests.tools.lab.replay import SUFFIX
 from tests.tools.sequences.judge import judge, mistakes
@@ -32,8 +33,15 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
 """What the product still gets wrong. Delete an entry when it is repaired."""
 
 
-@pytest.mark.slow(keep_every=7)
-@pytest.mark.parametrize("name", sorted(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}")))
+@pytest.mark.parametrize(
+    "name",
+    slow_except(
+        sorted(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}")),
+        "etcd-5",
+        "go-leader-killed",
+        "go-leader-frozen",
+    ),
+)
 def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
     assert not re.search(rb"[ \"']/(home|root|tmp|usr)/|Bearer |eyJ|lab-password", lzma.decompress(path.read_bytes()))

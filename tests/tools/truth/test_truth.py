@@ -7,6 +7,7 @@ import pytest
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from tests.core.cluster.incidents.builders import incident_of
+from tests.tiers import slow_except
 from tests.tools.truth.incidents import judge_incidents
 from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario
 
@@ -44,9 +45,8 @@ def assert_nothing_false(results: list[Result]) -> None:
     assert not any(result.incidents.wrong for result in results), [result.found for result in results]
 
 
-@pytest.mark.slow(keep_every=25)
 @pytest.mark.parametrize("variant", VARIANTS)
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", slow_except(SCENARIOS, "leader is killed"))
 def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str) -> None:
     scenario, cause = SCENARIOS[name]
     results = Run(scenario, variant).run()
@@ -75,7 +75,7 @@ def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage(variant:
     assert incident.outage.is_proved
 
 
-@pytest.mark.slow(keep_every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("seed", range(5))
 def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> None:

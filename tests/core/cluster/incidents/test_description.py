@@ -19,6 +19,7 @@ from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.incidents.builders import incident_of
+from tests.tiers import slow_except
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.lab.truth import Truth, gaps
@@ -64,8 +65,7 @@ def check_wording(description: IncidentDescription) -> None:
         assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in description.steps)
 
 
-@pytest.mark.slow(keep_every=5)
-@pytest.mark.parametrize("name", FAULTS)
+@pytest.mark.parametrize("name", slow_except(FAULTS, "power-off-leader", "quota-exceeded"))
 def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
     stories = [describe_incident(one, state, UTC) for one in incidents]
@@ -78,7 +78,7 @@ def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) 
                 assert any(mark.what.startswith(one.node) and abs(one.since - at_s) < 4 for one in truth.leaders)
 
 
-@pytest.mark.slow(keep_every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", sorted(CAUSES))
 def test_description_of_a_simulated_fault_is_well_worded(kind: str) -> None:
     run = Run(Scenario(kind, is_leader=True, duration_s=15), "documented")
@@ -156,7 +156,7 @@ def recorded_descriptions(name: str) -> list[IncidentDescription]:
     return [describe_incident(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
 
 
-@pytest.mark.slow(keep_every=20)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FAULTS)
 def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
     truth = lab_incidents(name)[0]

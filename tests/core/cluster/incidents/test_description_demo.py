@@ -32,7 +32,7 @@ from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.cluster.incidents.test_description import check_wording
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 FAULT_S = 30
 
@@ -115,7 +115,6 @@ def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, st
     return demo, node, since_ns
 
 
-@pytest.mark.slow(keep_every=2)
 @pytest.mark.parametrize("is_leader", [True, False], ids=["leader", "follower"])
 @pytest.mark.parametrize("name", CASES)
 def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_leader: bool) -> None:

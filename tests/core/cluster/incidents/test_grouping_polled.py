@@ -8,8 +8,6 @@ from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=3)
-
 
 def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -> None:
     cluster = PolledCluster()

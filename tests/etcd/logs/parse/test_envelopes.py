@@ -180,7 +180,7 @@ def answer(history: LogHistory) -> object:
     return [replace(fault, lines=()) for fault in history.faults], history.outages, steps
 
 
-@pytest.mark.slow(keep_every=13)
+@pytest.mark.slow
 @pytest.mark.parametrize("order", [1, -1], ids=["oldest first", "newest first"])
 @pytest.mark.parametrize("form", FORMS)
 def test_envelope_merging_and_other_programs_do_not_change_the_answer(form: str, order: int) -> None:

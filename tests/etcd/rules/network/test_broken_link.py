@@ -6,7 +6,7 @@ from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.polled import PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def test_followers_that_are_cut_from_each_other_are_named() -> None:

@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.model.health import Health
 from tests.core.cluster.polled import PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def publishing(names: str, *values_ms: float) -> PolledCluster:
@@ -54,7 +54,6 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     assert cluster.story == [("slow_replication", "", True)]
 
 
-@pytest.mark.slow(keep_every=3)
 @pytest.mark.parametrize(
     ("names", "values_ms"),
     [

@@ -8,8 +8,6 @@ from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 from tests.etcd.live.captures import played, state_at
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 
 def incidents_of(name: str) -> list[Incident]:
     bodies = (event.body for _t, _state, events in played(name) for event in events)

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.model.formatting import MB
 from tests.core.cluster.polled import QUOTA, PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 Course = Callable[[int], tuple[float, int, int | None]]
 """By the second: the megabytes in use, the keys, and for how many seconds the history goes back; None for all."""

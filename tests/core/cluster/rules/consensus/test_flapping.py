@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.view import end_hindsight
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.polled import PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=5)
+pytestmark = pytest.mark.slow
 
 
 def test_elections_are_one_incident_with_their_count() -> None:

@@ -5,8 +5,6 @@ import pytest
 from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 
-pytestmark = pytest.mark.slow(keep_every=5)
-
 
 @pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
 def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int, is_loop: bool) -> None:
