@@ -10,6 +10,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.recordings import Until, go_on, written
@@ -92,6 +93,15 @@ async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
     assert (window.panels.why.isVisible(), window.commands["view.close"].text()) == (True, "C&lose the incident")
     press(window, keys)
     assert (window.panels.why.isVisible(), window.panels.nodes.isVisible(), len(host.opened)) == (False, True, 2)
+
+
+@pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
+async def test_key_closes_the_palette_and_not_what_is_behind_it(window: MainWindow, keys: str) -> None:
+    press(window, "Ctrl+P, Ctrl+K")
+    (palette,) = window.findChildren(Palette)
+    assert palette.isVisible()
+    press(window, keys)
+    assert (palette.isVisible(), seen(window)[1]) == (False, "Go live")
 
 
 async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWindow, host: WindowHost) -> None:
