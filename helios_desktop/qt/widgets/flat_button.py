@@ -114,6 +114,11 @@ class FlatButton(QAbstractButton):
             painter.setOpacity(_HOVER_ALPHA)
             draw_background(painter, QRectF(self.rect()), colour)
 
+    def leaveEvent(self, event: QEvent) -> None:
+        """Remove the highlight, which Qt leaves if the button opens a popup."""
+        self.update()
+        super().leaveEvent(event)
+
     def changeEvent(self, event: QEvent) -> None:
         """Follow the theme, and look disabled."""
         if event.type() in {QEvent.Type.PaletteChange, QEvent.Type.EnabledChange}:
