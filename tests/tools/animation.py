@@ -1,4 +1,4 @@
-"""The animation of the README: the real program on its demo, operated by clicks. ImageMagick joins the frames."""
+"""The animation of the README: a spike in the demo, a click, the message, an export. ImageMagick joins the frames."""
 
 import asyncio
 import os
@@ -9,15 +9,16 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QPoint, QSettings, Qt
+from PySide6.QtCore import QPoint, QSettings
 from PySide6.QtGui import QColor, QPainter, QPen
-from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
@@ -27,9 +28,10 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.tools.pictures import until
+from tests.qt import user
+from tests.qt.graphs.driver import place
+from tests.tools.pictures import highest_peak, until
 
 _FRAME_S: Final = 0.8
 _SCREEN: Final = Path(__file__).parents[1] / "screen.json"
@@ -42,11 +44,11 @@ class Camera:
         self._window, self._folder = window, folder
         self.frames: list[Path] = []
 
-    async def watch(self, frames: int, pointer: QPoint | None = None) -> None:
-        """Take frames in real time. `pointer` is a position on the screen, which gets a ring."""
+    async def watch(self, frames: int, pointer: QPoint | None = None, every_s: float = _FRAME_S) -> None:
+        """Take frames, by default in real time. `pointer` is a position on the screen, which gets a ring."""
         window = self._window
         for _frame in range(frames):
-            await asyncio.sleep(_FRAME_S)
+            await asyncio.sleep(every_s)
             picture = window.grab()
             with QPainter(picture) as painter:
                 for other in QApplication.topLevelWidgets():
@@ -59,10 +61,10 @@ class Camera:
             self.frames.append(self._folder / f"{len(self.frames)}.png")
             picture.save(str(self.frames[-1]))
 
-    async def click(self, widget: QWidget, frames: int) -> None:
-        """Point at a widget, click it, and watch what follows."""
-        await self.watch(1, widget.mapToGlobal(widget.rect().center()))
-        QTest.mouseClick(widget, Qt.MouseButton.LeftButton)
+    async def click(self, widget: QWidget, frames: int, at: QPoint | None = None) -> None:
+        """Point at a place in a widget, by default its middle, click it, and watch what follows."""
+        await self.watch(1, widget.mapToGlobal(widget.rect().center() if at is None else at))
+        user.click(widget, at)
         await self.watch(frames)
 
 
@@ -71,20 +73,40 @@ async def _act(window: MainWindow, camera: Camera) -> None:
     window.start_page.demo.click()
     await until(lambda: header.headline.text == "Healthy" and bool(panels.charts.graphs))
     await asyncio.sleep(_FRAME_S)
-    await camera.watch(2)
-    await camera.click(panels.demo.leader, 7)
-    await until(header.why.isVisible)
-    await camera.click(header.why, 5)
-    await camera.click(header.subscriptions, 1)
-    await camera.click(next(row for row in window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"), 3)
-    header.subscriptions.popover.close()
+    await camera.watch(1)
+    await _open_spike(window, camera, await _make_spike(window, camera))
+    await camera.click(panels.timeline.header.chips.buttons[RowKind.FAULTS], 1)
     await camera.click(panels.timeline.header.export, 0)
     await until(lambda: bool(window.findChildren(ExportDialog)))
     (dialog,) = window.findChildren(ExportDialog)
     dialog.path.setText(f"~/{Path(dialog.path.text()).name}")
     await until(dialog.write.isEnabled)
-    await camera.watch(2)
+    await camera.watch(3)
     await camera.click(dialog.write, 0)
+
+
+async def _make_spike(window: MainWindow, camera: Camera) -> float:
+    """Delay the last follower for a while. Return a time in the spike, in seconds since the epoch."""
+    panels, headline = window.panels, window.panels.header.headline
+    await camera.click(panels.faults, 0)
+    await until(lambda: bool(panels.demo.nodes))
+    await camera.click(panels.demo.nodes[max(panels.demo.nodes.keys() - {window.view.state.health.leader})], 0)
+    await camera.click(panels.demo.buttons["slow"], 0)
+    await camera.watch(3, every_s=3)
+    spike_s = window.view.now_ns / NS
+    await camera.click(panels.demo.buttons["slow"], 0)
+    panels.faults.click()
+    await camera.watch(3, every_s=6)
+    await until(lambda: headline.text == "Healthy")
+    return spike_s
+
+
+async def _open_spike(window: MainWindow, camera: Camera, spike_s: float) -> None:
+    """Click the spike, and then its value in the legend."""
+    charts = window.panels.charts
+    await camera.click(charts, 2, place(charts, spike_s, round(charts.drawn[0].area.top()) + 16))
+    table = charts.tables[0]
+    await camera.click(table.viewport(), 5, table.visualRect(highest_peak(charts).siblingAtColumn(1)).center())
 
 
 def main(target: str) -> int:

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QPoint, QRect, QSettings
+from PySide6.QtCore import QModelIndex, QPoint, QRect, QSettings
 from PySide6.QtGui import QPainter, QPixmap
 from PySide6.QtWidgets import QApplication
 
@@ -26,14 +26,17 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
+from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.simulation.engine.faults import Partition, Start, Stop, Transfer
+from helios_gateway.simulation.engine.faults import Partition, Slow, Start, Stop
 from tests.core.cluster.scene import START_S as CAPTURED_S
 from tests.etcd.live.captures import START_NS as ETCD_START_NS
 from tests.etcd.live.captures import observations
+from tests.qt import user
 from tests.qt.real_cluster import GATEWAYS, replay
+from tests.qt.recordings import written
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.tools.small_png import save_small
@@ -41,6 +44,7 @@ from tests.tools.terminal_picture import terminal_picture
 
 SIZE_PX: Final = (1280, 720)
 LARGE_PX: Final = (1440, 900)
+_FIRST_PX: Final = (1280, 800)  # of the window at its first start
 _TURNS: Final = 30
 
 
@@ -54,30 +58,32 @@ def follower() -> Story:
 # Simulated clusters. Each gets a folder, in which it may keep a journal.
 
 
-async def election(_folder: Path, appender: JournalAppender | None = None) -> Story:
+async def election(_folder: Path) -> Story:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedStory(appender=appender)
+    made = SimulatedStory()
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
     return made.story
 
 
-async def recorded(folder: Path) -> Story:
-    """The same, with its journal."""
-    return await election(folder, await _open_recorder(folder))
-
-
-async def recovered(folder: Path) -> Story:
-    """Healthy after half an hour with two incidents, with a journal."""
-    return (await _half_an_hour(folder)).story
-
-
-async def stopped(folder: Path) -> Story:
-    """The same, but the leader was stopped a minute ago."""
-    made = await _half_an_hour(folder)
-    await made.fault(Stop(made.leader))
-    await made.run(60)
+async def tutorial(folder: Path, steps: int) -> Story:
+    """The demo with its journal, after so many steps of the tutorial: a latency spike, and a stopped leader."""
+    made = SimulatedStory(appender=await _open_recorder(folder))
+    await made.run(66)
+    await made.fault(Stop(first := made.leader))
+    await made.run(40)
+    await made.fault(Start(first))
+    await made.run(70)
+    if steps >= 1:
+        await made.fault(Slow(200, first))
+        await made.run(10)
+        await made.fault(Slow(0, first))
+        await made.run(50)
+    if steps >= 2:
+        await made.fault(Stop(made.leader))
+        await made.run(30)
+    await written(made.story, until)
     return made.story
 
 
@@ -93,19 +99,6 @@ async def slow_disk(_folder: Path) -> Story:
         story.now_s = observation.received_ns / NS
         story.see(observation)
     return story
-
-
-async def _half_an_hour(folder: Path) -> SimulatedStory:
-    made = SimulatedStory(appender=await _open_recorder(folder))
-    await made.run(500)
-    follower, other = [node for node in made.cluster.members() if node != made.leader]
-    await made.fault(Stop(follower))
-    await made.run(70)
-    await made.fault(Start(follower))
-    await made.run(600)
-    await made.fault(Transfer(other))
-    await made.run(500)
-    return made
 
 
 async def _open_recorder(folder: Path) -> JournalAppender:
@@ -157,6 +150,21 @@ async def explained(window: MainWindow) -> QPixmap:
     window.panels.show_why()
     await settle(window)
     return window.grab()
+
+
+async def message(window: MainWindow) -> QPixmap:
+    """The whole window after a click on the highest peak of the first graph."""
+    table = window.panels.charts.tables[0]
+    user.click_row(table, highest_peak(window.panels.charts))
+    await until(lambda: "p99_value_ms" in window.panels.inspector.text.plain_text)
+    await settle(window)
+    return window.grab()
+
+
+def highest_peak(charts: GraphsPanel) -> QModelIndex:
+    """Return the cell with the highest peak in the legend of the first graph."""
+    peaks = [row.peak or 0 for row in charts.graphs[0].legend_rows(None)]
+    return charts.tables[0].model().index(peaks.index(max(peaks)), 3)
 
 
 async def subscriptions(window: MainWindow) -> QPixmap:
@@ -219,9 +227,10 @@ async def _follower(_folder: Path) -> Story:
 _GRAPHS: Final = partial(panels, keys=("header", "nodes", "charts"))
 
 PICTURES: Final[dict[str, DocsPicture]] = {
-    "window": DocsPicture(stopped, explained, LARGE_PX),
-    "subscriptions": DocsPicture(recovered, subscriptions),
-    "live": DocsPicture(recovered),
+    "window": DocsPicture(partial(tutorial, steps=2), explained, LARGE_PX),
+    "subscriptions": DocsPicture(partial(tutorial, steps=1), subscriptions, _FIRST_PX),
+    "live": DocsPicture(partial(tutorial, steps=0), size=_FIRST_PX),
+    "spike": DocsPicture(partial(tutorial, steps=1), message, _FIRST_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
     "terminal": DocsPicture(slow_disk, terminal),
     "raft-election": DocsPicture(election, _GRAPHS),
