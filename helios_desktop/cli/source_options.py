@@ -31,9 +31,9 @@ from helios_desktop.core.sources.registry import source_of_scheme
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
-    "SOURCE is ssh://[USER@]HOST for etcd on a machine that you can reach with ssh, “etcd” for the one on this "
-    "machine, an address like etcd://10.0.0.1:2379 or localhost:8080 (a Helios gateway or a recorder), several of "
-    "them separated by commas, or the name of a saved cluster. A password "
+    "SOURCE is an address like localhost:8080 (a Helios gateway or a recorder) or etcd://10.0.0.1:2379, several of "
+    "them separated by commas, the name of a saved cluster, ssh://[USER@]HOST for etcd on a machine that you can "
+    "reach with ssh, or “etcd” for the one on this machine. A password "
     "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
 )
 RECORDING_HELP: Final = f"SOURCE can also be a recording, or {LOGS_HELP}"

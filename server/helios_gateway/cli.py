@@ -71,7 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     "--cluster",
     multiple=True,
     metavar="SOURCE",
-    help="A real cluster: ssh://cp1, etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
+    help="A real cluster: https://node1:8443, etcd://10.0.0.1:2379, ssh://cp1, or a saved name. Can be repeated.",
 )
 @connection_options
 @click.option("--nats", metavar="ADDRESS", help="Divide the clusters among recorders, over NATS JetStream.")
@@ -98,7 +98,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def command(context: click.Context, /, **options: Any) -> None:
     """Run a recorder for real Raft clusters, or the demo server.
 
-    With --cluster, this is a recorder: it watches and records etcd or Helios clusters, sends alerts, and serves them to
+    With --cluster, this is a recorder: it watches and records Helios or etcd clusters, sends alerts, and serves them to
     Helios Desktop, browsers and Prometheus. Without it, this is the demo server, which serves a simulated Helios
     cluster, and prints its addresses and accounts.
 

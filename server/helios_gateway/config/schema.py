@@ -59,7 +59,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     sources: Annotated[
         tuple[str, ...],
         setting_info(
-            "Real clusters", "Addresses such as ssh://cp1 or etcd://10.0.0.1:2379, or names of saved clusters."
+            "Real clusters", "Addresses such as https://node1:8443 or etcd://10.0.0.1:2379, or names of saved clusters."
         ),
     ] = ()
     nats: Annotated[
