@@ -17,7 +17,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
 

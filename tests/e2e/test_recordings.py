@@ -6,18 +6,18 @@ import os
 import resource
 import signal
 import sqlite3
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.support.waiting import wait_until
+
 pytestmark = pytest.mark.slow
 
 Shell = Any  # the class is in conftest, which cannot be imported
-DEADLINE_S = 180.0
 
 
 def info_of(shell: Shell, path: Path) -> dict[str, Any]:
@@ -26,13 +26,6 @@ def info_of(shell: Shell, path: Path) -> dict[str, Any]:
     record: dict[str, Any] = json.loads(done.stdout)
     assert record["integrity"] == {"ok": True, "faults": []}
     return record
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    end = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < end, "it did not happen in time"
-        time.sleep(0.02)  # another process has no event to wait for
 
 
 def observations_in(path: Path) -> int:

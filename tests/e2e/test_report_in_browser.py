@@ -5,8 +5,8 @@ import random
 import re
 import struct
 import subprocess
-from collections.abc import Callable
 from datetime import UTC
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -26,6 +26,7 @@ from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
 from tests.core.export.reported import Element, read_page
 from tests.gateway.http.browser import find_chromium
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 
@@ -45,18 +46,12 @@ class Demo:
     def __init__(self, monitor: Monitor) -> None:
         self.events: list[Event] = []
         self._has_new_events = asyncio.Event()
+        self.until = partial(until, changed=self._has_new_events)
         monitor.listen(self._on_observation)
 
     def _on_observation(self, _observation: Observation, events: tuple[Event, ...]) -> None:
         self.events += events
         self._has_new_events.set()
-
-    async def wait_until(self, condition: Callable[[], bool]) -> None:
-        """Wait until the condition is true, and check it after each observation."""
-        async with asyncio.timeout(180):
-            while not condition():
-                self._has_new_events.clear()
-                await self._has_new_events.wait()
 
     def count(self, event_type: str) -> int:
         """Return the number of events of this type."""
@@ -78,13 +73,13 @@ async def record_an_election(path: Path) -> str:
         demo = Demo(monitor)
         watching = asyncio.create_task(monitor.run())
         access = DemoClient(gateway.url, gateway.username, gateway.password)
-        await demo.wait_until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
+        await demo.until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
         stopped = str(monitor.state.health.leader)
         await access.fault({"fault": "stop", "node": stopped})
         # If it is started again before that, nothing shows that it was stopped.
-        await demo.wait_until(lambda: demo.count("leader_change") == 2 and demo.count("incident") > 0)
+        await demo.until(lambda: demo.count("leader_change") == 2 and demo.count("incident") > 0)
         await access.fault({"fault": "start", "node": stopped})
-        await demo.wait_until(lambda: demo.count("node_reachable") > 0)
+        await demo.until(lambda: demo.count("node_reachable") > 0)
         watching.cancel()
         await asyncio.wait({watching})
         assert await monitor.close_recording() == 0

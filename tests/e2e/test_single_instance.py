@@ -3,15 +3,15 @@
 import signal
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-from tests.e2e.conftest import DEADLINE_S, Shell
+from tests.e2e.conftest import Shell
 from tests.programs import needs_qt
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, needs_qt]
 
@@ -34,13 +34,6 @@ def running(shell: Shell, *arguments: str) -> Iterator[subprocess.Popen[str]]:
     finally:
         process.kill()
         process.communicate()
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def has_socket(data: Path) -> bool:

@@ -6,7 +6,6 @@ import re
 import signal
 import sqlite3
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 from aiohttp import web
 
 from helios_gateway import cli
+from tests.support.waiting import wait_until
 
 Shell = Any  # the class is in conftest, which cannot be imported
 DEADLINE_S: Final = 45.0
@@ -87,10 +87,7 @@ def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostil
 
     path = tmp_path / f"a{HOSTILE}.helios"
     with shell.start("record", hostile_gateway, "--out", str(path)) as process:
-        end = time.monotonic() + DEADLINE_S
-        while observations_in(path) < len(list(hostile_frames())) + 4:
-            assert time.monotonic() < end, "it was not recorded in time"
-            time.sleep(0.02)  # another process has no event to wait for
+        wait_until(lambda: observations_in(path) >= len(list(hostile_frames())) + 4)
         process.send_signal(signal.SIGTERM)
         output = "".join(process.communicate(timeout=DEADLINE_S))
     assert "1 malformed" in output

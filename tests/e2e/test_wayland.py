@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.conftest import Shell
-from tests.e2e.test_single_instance import is_connected, logs, wait_until
+from tests.e2e.test_single_instance import is_connected, logs
 from tests.programs import missing, needs_qt, skip_unless_ci
 
 pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
@@ -22,6 +22,7 @@ pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
 from helios_desktop.qt.alerts.notification_service import NotificationService
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
 from tests.qt.notification_daemon import session_bus
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.real_server, needs_qt]
 

@@ -4,20 +4,13 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from tests.gateway.served import Serve, Served, Until, serving
-from tests.gateway.served import until as waiting
+from tests.gateway.served import Serve, Served, serving
 
 
 @pytest.fixture
 def serve() -> Serve:
     """Gives a context manager that serves a simulation."""
     return serving
-
-
-@pytest.fixture
-def until() -> Until:
-    """Waits for a condition."""
-    return waiting
 
 
 @pytest.fixture

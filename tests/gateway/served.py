@@ -1,7 +1,7 @@
 """A gateway for one test, with a client that is logged in."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
@@ -71,17 +71,6 @@ class Served:
                     return message
 
 
-async def until(holds: Callable[[], bool | Awaitable[bool]]) -> None:
-    """Wait until the condition is true. Fail on timeout."""
-    async with asyncio.timeout(60):
-        while True:
-            result = holds()
-            if result if isinstance(result, bool) else await result:
-                return
-            await asyncio.sleep(0.005)
-
-
-Until = Callable[[Callable[[], bool | Awaitable[bool]]], Awaitable[None]]
 Serve = Callable[..., AbstractAsyncContextManager[Served]]
 
 

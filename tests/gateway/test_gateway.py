@@ -14,7 +14,8 @@ import pytest
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.gateway.served import Serve, Until
+from tests.gateway.served import Serve
+from tests.support.waiting import until
 from tests.systems import posix_processes
 
 
@@ -32,7 +33,7 @@ async def is_closed(url: str) -> bool:
     return not await is_open(url)
 
 
-async def test_each_running_node_has_a_port(serve: Serve, until: Until) -> None:
+async def test_each_running_node_has_a_port(serve: Serve) -> None:
     async with serve(node=None, speed=50.0) as served:
         ports = served.gateway.ports
         assert list(ports) == ["node1", "node2", "node3"]
@@ -88,7 +89,7 @@ async def test_closed_port_closes_only_its_own_sockets(serve: Serve) -> None:
 
 
 async def test_busy_port_is_retried_and_logged_once(
-    serve: Serve, until: Until, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    serve: Serve, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("helios_gateway.gateway._PORT_RETRY_S", 0.001)
     async with serve(node=None) as served:

@@ -25,7 +25,7 @@ from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.gateway.served import Until
+from tests.support.waiting import until
 from tests.systems import posix_files, posix_processes
 
 READONLY = {"username": "viewer", "password": "viewer123"}
@@ -156,7 +156,7 @@ async def test_shutdown_without_clients_is_immediate() -> None:
 
 
 @posix_processes
-async def test_second_signal_stops_immediately(until: Until) -> None:
+async def test_second_signal_stops_immediately() -> None:
     async with running(Config(server=ServerSettings(drain_s=3600))) as one:
         opened = await one.open()
         os.kill(os.getpid(), signal.SIGINT)
@@ -180,9 +180,7 @@ async def test_failed_task_stops_the_service_with_an_error() -> None:
 
 
 @posix_processes
-async def test_sighup_reloads_access_rules_and_keeps_sockets_open(
-    until: Until, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest.LogCaptureFixture) -> None:
     async with running() as one:
         opened = await one.open()
         page = {"Origin": "https://page.example"}

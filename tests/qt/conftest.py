@@ -2,7 +2,7 @@
 
 import asyncio
 import gc
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path
 
 import pytest
@@ -12,7 +12,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.style.theme import load_fonts
-from tests.qt.recordings import Until, journal, written
+from tests.qt.recordings import journal, written
 from tests.qt.scene import FakeDemo, FakeHost, Story
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
@@ -78,21 +78,9 @@ def settings(tmp_path: Path) -> QSettings:
 
 
 @pytest.fixture
-def until() -> Callable[[Callable[[], bool]], Awaitable[None]]:
-    """Return the way to wait for a condition on the running loop."""
-
-    async def wait(condition: Callable[[], bool]) -> None:
-        async with asyncio.timeout(60):
-            while not condition():  # noqa: ASYNC110 - what Qt does has no event to wait for
-                await asyncio.sleep(0.005)
-
-    return wait
-
-
-@pytest.fixture
-async def recorded(qapp: QApplication, tmp_path: Path, until: Until) -> AsyncIterator[Story]:
+async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[Story]:
     """Return a cluster that is live and recorded: twenty seconds ago node2 took over from node1."""
     made = await journal(tmp_path / "demo.journal")
-    await written(made, until)
+    await written(made)
     yield made
     await made.monitor.close_recording()

@@ -1,6 +1,5 @@
 """Recordings of a simulated cluster: a minute and a half with an election, a lost node, and two runs."""
 
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
@@ -12,14 +11,13 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.qt.scene import NS, START_S, Story
+from tests.support.waiting import until
 
 NODES = ("node1", "node2", "node3")
 FIRST_RUN_S = 30
 BETWEEN_S = 60
 ELECTION_S = 20
 """After the beginning of the second run: node1 stops, there is no leader for two seconds, then node2 is leader."""
-
-Until = Callable[[Callable[[], bool]], Awaitable[None]]
 
 
 async def begin(path: Path, start_s: float = START_S) -> Story:
@@ -73,7 +71,7 @@ async def journal(path: Path) -> Story:
     return story
 
 
-async def written(story: Story, until: Until) -> Path:
+async def written(story: Story) -> Path:
     """Wait until everything is on the disk, and return the path."""
     path = story.monitor.recording_path
     assert path is not None

@@ -32,9 +32,9 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
-from tests.qt.recordings import NODES, Until, open_recorder, written
+from tests.qt.recordings import NODES, open_recorder, written
 from tests.qt.scene import FakeDemo, FakeHost, Story
-from tests.tools.gallery import stage
+from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.stage import PROFILES
 from tests.tools.pictures import is_loaded
@@ -119,7 +119,7 @@ class Visit:
     async def _counted(self) -> None:
         """Wait for the timeline's thread, whose jobs are not tasks."""
         timeline = self.window.panels.timeline
-        await stage.until(lambda: bool(self.others()) or not timeline.isVisible() or is_loaded(timeline))
+        await until(lambda: bool(self.others()) or not timeline.isVisible() or is_loaded(timeline))
 
     def others(self) -> list[QWidget]:
         """Return the open dialogs, menus and tool tips."""
@@ -199,7 +199,7 @@ def _rows(view: QAbstractItemView) -> Iterator[Control]:
 
 @pytest.fixture
 async def dead_controls(
-    qapp: QApplication, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    qapp: QApplication, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Callable[..., Awaitable[list[str]]]]:
     """Give a function that clicks through states, and returns the controls that did nothing."""
     opened: list[QUrl] = []
@@ -212,7 +212,7 @@ async def dead_controls(
         await cluster.run(40)
 
     async def visit(state: str) -> Visit:
-        await written(cluster.story, until)
+        await written(cluster.story)
         made = Visit(qapp, Path(mkdtemp(dir=tmp_path)), cluster.story)
         await made.enter(state)
         return made

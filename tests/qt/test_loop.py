@@ -17,7 +17,7 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
-from tests.qt.recordings import Until
+from tests.support.waiting import until
 from tests.systems import posix_processes
 
 pytestmark = pytest.mark.slow
@@ -237,7 +237,7 @@ async def test_task_is_not_lost_while_another_one_lets_qt_process_events(qapp: Q
     assert other.result() == "done"
 
 
-async def test_a_dialog_is_awaited_while_other_tasks_go_on(qapp: QApplication, until: Until) -> None:
+async def test_a_dialog_is_awaited_while_other_tasks_go_on(qapp: QApplication) -> None:
     dialog = QDialog()
     turns = 0
 
@@ -255,7 +255,7 @@ async def test_a_dialog_is_awaited_while_other_tasks_go_on(qapp: QApplication, u
     worker.cancel()
 
 
-async def test_a_cancelled_question_closes_its_dialog(qapp: QApplication, until: Until) -> None:
+async def test_a_cancelled_question_closes_its_dialog(qapp: QApplication) -> None:
     dialog = QDialog()
     shown = asyncio.create_task(show_dialog(dialog))
     await until(dialog.isVisible)
@@ -264,7 +264,7 @@ async def test_a_cancelled_question_closes_its_dialog(qapp: QApplication, until:
     assert not dialog.isVisible()
 
 
-async def test_a_failing_task_is_shown_and_a_cancelled_one_is_not(until: Until) -> None:
+async def test_a_failing_task_is_shown_and_a_cancelled_one_is_not() -> None:
     failures: list[BaseException] = []
     tasks = Tasks(failures.append)
 

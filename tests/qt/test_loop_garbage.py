@@ -9,7 +9,7 @@ from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.loop import gc_in_this_thread
-from tests.qt.recordings import Until
+from tests.support.waiting import until
 
 
 class ReferenceCycle(QObject):
@@ -26,7 +26,7 @@ def allocate(kept: list[list[int]], count: int) -> None:
 
 
 @pytest.mark.slow
-async def test_garbage_is_collected_only_in_the_main_thread(qapp: QApplication, until: Until) -> None:
+async def test_garbage_is_collected_only_in_the_main_thread(qapp: QApplication) -> None:
     freed_in: list[int] = []
     with gc_in_this_thread():
         ring = ReferenceCycle()

@@ -19,10 +19,11 @@ from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.qt import navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until, events_of, written
+from tests.qt.recordings import events_of, written
 from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story, show
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import click_event
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -48,7 +49,7 @@ async def window(
 
 
 @pytest.fixture
-async def replaying(window: MainWindow, story: Story, until: Until) -> MainWindow:
+async def replaying(window: MainWindow, story: Story) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
     window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: window.view.replay is not None)
@@ -92,7 +93,7 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
 
 
 @pytest.mark.slow
-async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story, until: Until) -> None:
+async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story) -> None:
     at_ns = story.now_ns - 12 * NS
     replaying.view.navigator.seek(at_ns)
     await until(lambda: is_at(replaying, at_ns))
@@ -102,7 +103,7 @@ async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow
 
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["key", "button", "menu"])
-async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, until: Until, way: str) -> None:
+async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, way: str) -> None:
     match way:
         case "key":
             press(replaying, "Ctrl+L")
@@ -118,7 +119,7 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
 
 @pytest.mark.slow
 async def test_going_live_cancels_a_replay_that_is_being_opened(
-    window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, story: Story, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
     window.view.navigator.seek(story.now_ns - 30 * NS)
@@ -139,7 +140,7 @@ async def test_going_live_cancels_a_replay_that_is_being_opened(
 
 @pytest.mark.slow
 async def test_seek_while_a_replay_is_being_opened_is_applied(
-    window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, story: Story, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
     window.view.navigator.seek(story.now_ns - 30 * NS)
@@ -150,9 +151,7 @@ async def test_seek_while_a_replay_is_being_opened_is_applied(
 
 
 @pytest.mark.slow
-async def test_selection_stays_when_entering_and_leaving_a_replay(
-    window: MainWindow, story: Story, until: Until
-) -> None:
+async def test_selection_stays_when_entering_and_leaving_a_replay(window: MainWindow, story: Story) -> None:
     def chosen() -> tuple[int | None, str]:
         panel, shown = window.panels.timeline, window.panels.inspector.shown
         row = panel.rows.current
@@ -160,13 +159,13 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
 
     assert story.monitor.recording_path is not None
     lost, elected = (events_of(story.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change"))
-    await click_event(window, lost, until)
+    await click_event(window, lost)
     await until(lambda: chosen() == (lost, "leader_lost"))
     window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: window.view.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
     assert is_at(window, story.now_ns - 30 * NS)
-    await click_event(window, elected, until)
+    await click_event(window, elected)
     await until(lambda: chosen() == (elected, "leader_change"))
     press(window, "Ctrl+L")
     await until(lambda: chosen() == (elected, "leader_change"))
@@ -231,7 +230,7 @@ async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> No
 
 
 @pytest.mark.slow
-async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: Story, until: Until) -> None:
+async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: Story) -> None:
     replay, moves = replay_of(replaying), QSignalSpy(replaying.view.navigator.moved)
     first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
     for part in range(200, -1, -1):
@@ -241,7 +240,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
 
 
 @pytest.mark.slow
-async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
+async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow) -> None:
     replay, strip = replay_of(replaying), replaying.panels.history_bar
     await until(lambda: "Leader" in strip.accessibleDescription())
     strip.setFocus()
@@ -252,10 +251,10 @@ async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying
 
 
 @pytest.mark.slow
-async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, until: Until) -> None:
+async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow) -> None:
     number = replay_of(replaying).log.first
     at_ns = replay_of(replaying).log[number].at_ns
-    await click_event(replaying, number, until)
+    await click_event(replaying, number)
     await until(lambda: is_at(replaying, at_ns))
     await until(lambda: replaying.panels.inspector.shown is not None)
     assert replaying.panels.inspector.shown is not None
@@ -290,12 +289,12 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
 
 
 @pytest.mark.slow
-async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story, until: Until) -> None:
+async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story) -> None:
     for node in ("node1", "node2", "node3"):
         story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
     story.now_s += 5
     story.tick()
-    await written(story, until)
+    await written(story)
     window.view.navigator.seek(story.now_ns - 3 * NS)
     await until(lambda: window.view.replay is not None)
     window.pacer.refresh()
@@ -309,7 +308,7 @@ async def test_past_connection_problem_is_shown_without_actions(window: MainWind
 
 @pytest.mark.slow
 async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incident(
-    window: MainWindow, host: FakeHost, story: Story, tmp_path: Path, until: Until
+    window: MainWindow, host: FakeHost, story: Story, tmp_path: Path
 ) -> None:
     incident = write_example(path := tmp_path / "example.helios")
     window.view.navigator.open_file(await open_replay(path, story.monitor.config))
@@ -322,7 +321,7 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 
 
 @pytest.mark.slow
-async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path, until: Until) -> None:
+async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "cp2.log"]
     files = [QUrl.fromLocalFile(str(path)) for path in paths]
     for dropped, is_taken in ((files, True), ([QUrl("https://example.com/a.helios")], False)):
@@ -343,7 +342,7 @@ async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_
 
 @pytest.mark.slow
 async def test_error_opening_a_recording_is_shown_in_the_window(
-    window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
+    window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
     host.error = "x.helios is no recording."
     window.playback_controller.open(tmp_path / "x.helios")
@@ -352,7 +351,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
 
 @pytest.mark.slow
 async def test_the_first_page_and_the_menu_ask_for_a_recording(
-    window: MainWindow, until: Until, tmp_path: Path, host: FakeHost
+    window: MainWindow, tmp_path: Path, host: FakeHost
 ) -> None:
     show(window.view, None)
     click(window.start_page.recording)
@@ -371,7 +370,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 
 @pytest.mark.slow
 async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
-    replaying: MainWindow, story: Story, until: Until
+    replaying: MainWindow, story: Story
 ) -> None:
     path = replay_of(replaying).recording_path
     await story.monitor.close_recording()

@@ -31,7 +31,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt import user
 from tests.qt.graphs.driver import place
-from tests.tools.pictures import highest_peak, until
+from tests.support.waiting import until
+from tests.tools.pictures import highest_peak
 
 _FRAME_S: Final = 0.8
 _SCREEN: Final = Path(__file__).parents[1] / "screen.json"

@@ -39,6 +39,7 @@ from tests.qt.real_cluster import GATEWAYS, replay
 from tests.qt.recordings import written
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
+from tests.support.waiting import until
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
 
@@ -83,7 +84,7 @@ async def tutorial(folder: Path, steps: int) -> Story:
     if steps >= 2:
         await made.fault(Stop(made.leader))
         await made.run(30)
-    await written(made.story, until)
+    await written(made.story)
     return made.story
 
 
@@ -201,13 +202,6 @@ async def settle(window: MainWindow) -> None:
 def is_loaded(timeline: TimelinePanel) -> bool:
     """Return whether the rows are shown and counted. Periodic messages are counted last."""
     return not timeline.is_loading and "…" not in timeline.header.chips.buttons[RowKind.PERIODIC].text()
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait for what is read from the disk."""
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - what Qt does has no event to wait for
-            await asyncio.sleep(0.01)
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from tests.cli.scripted import STATUS, cluster_of, phase
 from tests.core.export.story import NS, START_NS, story, write_journal
+from tests.support.waiting import until
 
 
 async def run(
@@ -110,9 +111,7 @@ async def test_interrupted_export_is_saved_as_incomplete(tmp_path: Path, err: io
     path = tmp_path / "out"
     cluster = cluster_of(phase(Phase.LIVE), STATUS)
     running = asyncio.create_task(run(cluster, path, err, for_s=600))
-    async with asyncio.timeout(60):
-        while "connected" not in err.getvalue():  # noqa: ASYNC110 - a stream has no event to wait for
-            await asyncio.sleep(0.005)
+    await until(lambda: "connected" in err.getvalue())
     await cluster.monitor.has_played.wait()
     signal.raise_signal(signal.SIGINT)
     assert await running == ExitCode.INTERRUPTED
@@ -168,9 +167,9 @@ async def test_time_range_without_data_is_an_error(recording: Path, tmp_path: Pa
 async def test_time_range_that_ends_before_it_begins_is_an_error(
     recording: Path, tmp_path: Path, err: io.StringIO
 ) -> None:
-    for until in (TimeOfDay(10, 30, 20), TimeOfDay(10, 30, 10)):
+    for end in (TimeOfDay(10, 30, 20), TimeOfDay(10, 30, 10)):
         with pytest.raises(CommandError, match="--until must be later than --since"):
-            await run(recording, tmp_path / "out", err, for_s=None, bounds=TimeRange(TimeOfDay(10, 30, 20), until))
+            await run(recording, tmp_path / "out", err, for_s=None, bounds=TimeRange(TimeOfDay(10, 30, 20), end))
 
 
 async def test_unknown_event_type_is_a_warning(recording: Path, tmp_path: Path, err: io.StringIO) -> None:

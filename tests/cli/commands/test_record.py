@@ -23,6 +23,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
+from tests.support.waiting import until
 from tests.systems import posix_files
 
 
@@ -53,9 +54,7 @@ async def test_recording_is_one_file_with_manifest(tmp_path: Path, err: io.Strin
 async def test_signal_stops_recording_cleanly(tmp_path: Path, err: io.StringIO, number: signal.Signals) -> None:
     path = tmp_path / "a.helios"
     running = asyncio.create_task(run(cluster_of(phase(Phase.LIVE), STATUS), path, err, for_s=None))
-    async with asyncio.timeout(60):
-        while "connected; recording until Ctrl-C" not in err.getvalue():  # noqa: ASYNC110 - a stream has no event to wait for
-            await asyncio.sleep(0.005)
+    await until(lambda: "connected; recording until Ctrl-C" in err.getvalue())
     signal.raise_signal(number)
     assert await running == (ExitCode.INTERRUPTED if number == signal.SIGINT else ExitCode.TERMINATED)
     assert names_in(tmp_path) == ["a.helios"]

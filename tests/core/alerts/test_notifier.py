@@ -24,7 +24,7 @@ from helios_desktop.core.system.tasks import in_background
 from tests.core.alerts.test_alerting import DAY, NIGHT, ClusterWithMonitor
 from tests.core.alerts.test_channels import KEY, Chat, chat, environment, python
 from tests.core.cluster.scene import NS
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 

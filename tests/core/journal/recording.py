@@ -1,6 +1,5 @@
 """A recorder for tests, with disk errors on demand, and helpers that read what it wrote."""
 
-import asyncio
 import sqlite3
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -13,6 +12,7 @@ from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
 from tests.core.journal.stream import FOLD, START_NS, ObservationStream
+from tests.support.waiting import until
 
 
 class RecordedStream:
@@ -52,13 +52,6 @@ async def recording(appender: JournalAppender, *, how: Opening = Opening.RECORDI
 def a_run() -> RunInfo:
     """Return the description of a run."""
     return RunInfo(START_NS, "test", FOLD, {"cluster": "Test"})
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait for a result of another thread."""
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - of what another thread does there is no event
-            await asyncio.sleep(0.005)
 
 
 def read(path: Path) -> list[Observation]:

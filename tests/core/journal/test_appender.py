@@ -25,15 +25,9 @@ from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.recordings.overview import Missing, OverviewReader
 from tests.core.journal.checks import check_whole
-from tests.core.journal.recording import (
-    a_run,
-    faulty,
-    read,
-    recording,
-    sqlite_error,
-    until,
-)
+from tests.core.journal.recording import a_run, faulty, read, recording, sqlite_error
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
+from tests.support.waiting import until
 from tests.systems import removes_open_file
 
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)

@@ -10,8 +10,9 @@ import pytest
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
-from tests.core.journal.recording import a_run, read, recording, until
+from tests.core.journal.recording import a_run, read, recording
 from tests.core.journal.test_appender_kill import victims
+from tests.support.waiting import until
 from tests.systems import posix_processes, removes_open_file
 
 

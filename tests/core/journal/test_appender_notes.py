@@ -7,8 +7,9 @@ from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening
-from tests.core.journal.recording import a_run, recording, until
+from tests.core.journal.recording import a_run, recording
 from tests.core.journal.stream import NS, START_NS, ObservationStream
+from tests.support.waiting import until
 
 
 async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> None:

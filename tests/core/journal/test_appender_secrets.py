@@ -4,8 +4,9 @@ import asyncio
 import random
 import sqlite3
 import zlib
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +28,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.core.journal.life import CREATOR
+from tests.support.waiting import until
 from tests.tools.go_gateway.gateway import RealGateway
 
 WRONG_PASSWORD: Final = "quite-wrong-7316"
@@ -53,6 +55,7 @@ class Session:
         self.monitor = monitor
         self.seen: list[Observation] = []
         self._news = asyncio.Event()
+        self.until = partial(until, changed=self._news)
         monitor.listen(self._see)
 
     def frames(self) -> int:
@@ -63,13 +66,6 @@ class Session:
         """How often a connection changed to this phase."""
         changes = (connection_change(one) for one in self.seen if one.kind is Kind.CONNECTION)
         return sum(change.phase is phase for change in changes)
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait for a condition, and check it after each observation."""
-        async with asyncio.timeout(180):
-            while not condition():
-                self._news.clear()
-                await self._news.wait()
 
     def _see(self, observation: Observation, _events: object) -> None:
         self.seen.append(observation)

@@ -17,6 +17,7 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_gateway.demo.fault_client import DemoClient
+from tests.support.waiting import until
 
 
 def config_of(host: str, *, saved_id: str = "", typed: str = "pw") -> ClusterConfig:
@@ -159,9 +160,7 @@ async def test_error_in_one_cluster_does_not_affect_others(world: FleetWithoutNe
     sentences: list[str] = []
     world.fleet.listen(lambda: sentences.append(bad.message))
     world.faults.pop("bad").set()
-    async with asyncio.timeout(60):
-        while not sentences:  # noqa: ASYNC110 - the fault has no event of its own
-            await asyncio.sleep(0)
+    await until(lambda: sentences)
     assert errors == ["a bug"]
     assert sentences == ["The monitor stopped because of an error in Helios Desktop: a bug"]
     assert (bad.monitor, good.message) == (last, "")

@@ -1,6 +1,5 @@
 """The members that were found are remembered, and the file with them is not trusted."""
 
-import asyncio
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -14,6 +13,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from tests.etcd.live.polled import PolledCluster
+from tests.support.waiting import until
 from tests.systems import posix_files
 
 CONFIG = ClusterConfig("prod", parse_addresses("etcds://a:1"), Credentials())
@@ -77,8 +77,7 @@ def test_members_of_an_earlier_cluster_at_this_address_are_forgotten(tmp_path: P
 async def test_members_are_saved_for_these_addresses_and_this_user_only(tmp_path: Path) -> None:
     known, _cluster = seen(tmp_path)
     async with in_background(known.keep_saved(), "saving"):
-        while not KnownMembers(CONFIG, tmp_path).addresses():  # noqa: ASYNC110 - a thread writes the file
-            await asyncio.sleep(0.01)
+        await until(lambda: KnownMembers(CONFIG, tmp_path).addresses())
     assert names(KnownMembers(CONFIG, tmp_path)) == ["etcds://b:1", "etcds://c:1"]
     for other in (
         replace(CONFIG, addresses=parse_addresses("etcd://a:1")),

@@ -19,8 +19,9 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.e2e.etcd.cluster import free_port, until
+from tests.e2e.etcd.cluster import free_port
 from tests.etcd.live.fake_member import FakeMember
+from tests.support.waiting import until
 
 
 def name_of(member: FakeMember) -> str:

@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-from collections.abc import Callable
 from contextlib import suppress
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
@@ -13,12 +12,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
-
-
-async def _until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - tasks have no event for their number
-            await asyncio.sleep(0.01)
+from tests.support.waiting import until
 
 
 def _sessions() -> list[str]:
@@ -34,7 +28,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         running = asyncio.create_task(monitor.run())
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         three = [f"session node{number}" for number in (1, 2, 3)]
-        await _until(lambda: len(monitor.state.nodes) == 3 and monitor.state.health.leader is not None)
+        await until(lambda: len(monitor.state.nodes) == 3 and monitor.state.health.leader is not None)
         epochs = []
         for _time in range(2):
             async with asyncio.timeout(60):
@@ -44,11 +38,11 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
                         await demo.fault({"fault": "add", "node": "node4"})
                         break
                     await asyncio.sleep(0.01)
-            await _until(lambda: _sessions() == [*three, "session node4"])
-            await _until(lambda: not monitor.state.nodes["node4"].is_stale)
+            await until(lambda: _sessions() == [*three, "session node4"])
+            await until(lambda: not monitor.state.nodes["node4"].is_stale)
             epochs.append(monitor.state.observers["node4"].connection.epoch)
             await demo.fault({"fault": "remove", "node": "node4"})
-            await _until(lambda: _sessions() == three)
+            await until(lambda: _sessions() == three)
         # Otherwise the new process would be compared with the old one, for example with its commit index.
         assert epochs[1] > epochs[0]
         running.cancel()
@@ -61,8 +55,8 @@ async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads
         monitor = Monitor(ClusterConfig("Test", (address,), credentials), now_ns=make_clock(), rng=random.Random(1))
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         async with in_background(monitor.run(), "monitor"):
-            await _until(lambda: monitor.state.health.headline == "Healthy")
+            await until(lambda: monitor.state.health.headline == "Healthy")
             assert _sessions() == [f"session {address.name}", "session node2", "session node3"]
             await demo.fault({"fault": "stop", "node": "node1"})
-            await _until(lambda: monitor.state.health.members["node1"].is_lost)
-            await _until(lambda: monitor.state.health.leader in {"node2", "node3"})
+            await until(lambda: monitor.state.health.members["node1"].is_lost)
+            await until(lambda: monitor.state.health.leader in {"node2", "node3"})

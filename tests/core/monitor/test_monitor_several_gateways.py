@@ -2,12 +2,11 @@
 
 import asyncio
 import random
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
 
-from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -20,6 +19,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.waiting import until_state
 
 
 @asynccontextmanager
@@ -47,40 +47,23 @@ async def watching(gateway: Gateway) -> AsyncIterator[Monitor]:
         await asyncio.wait({running})
 
 
-async def until(monitor: Monitor, holds: Callable[[ClusterState], bool]) -> None:
-    """Wait until the state satisfies the condition."""
-    reached = asyncio.Event()
-
-    def look(*_seen: object) -> None:
-        if holds(monitor.state):
-            reached.set()
-
-    stop = monitor.listen(look)
-    try:
-        look()
-        async with asyncio.timeout(60):
-            await reached.wait()
-    finally:
-        stop()
-
-
 async def test_three_gateways_are_merged_and_one_can_stop() -> None:
     async with served() as (gateway, cluster), watching(gateway) as monitor:
-        await until(monitor, lambda state: state.health.tolerance == 1)
+        await until_state(monitor, lambda state: state.health.tolerance == 1)
         names = {node: parse_address(port.url).host_and_port for node, port in gateway.ports.items()}
         assert set(monitor.state.observers) == set(names.values())
         assert {one.node: name for name, one in monitor.state.observers.items()} == names
         first = monitor.state.health.leader
         assert first is not None
         await cluster.apply(Stop(first))
-        await until(monitor, lambda state: state.health.leader not in {first, None})
-        await until(monitor, lambda state: state.health.members[first].is_lost)
+        await until_state(monitor, lambda state: state.health.leader not in {first, None})
+        await until_state(monitor, lambda state: state.health.members[first].is_lost)
         others = [node for node in monitor.state.nodes.values() if node.id != first]
         assert all(not node.is_stale for node in others)
-        await until(monitor, lambda state: state.health.tolerance == 0)
+        await until_state(monitor, lambda state: state.health.tolerance == 0)
         await cluster.apply(Start(first))
         monitor.reconnect_now()
-        await until(monitor, lambda state: state.health.tolerance == 1)
+        await until_state(monitor, lambda state: state.health.tolerance == 1)
         assert not monitor.state.nodes[first].is_stale
 
 
@@ -93,7 +76,9 @@ async def test_absent_gateway_is_retried_before_its_backoff_ends_while_others_re
     async with served() as (gateway, cluster):
         await gateway.ports["node3"].close()
         async with watching(gateway) as monitor:
-            await until(monitor, lambda state: any(observer.is_down for observer in state.observers.values()))
+            await until_state(monitor, lambda state: any(observer.is_down for observer in state.observers.values()))
             await cluster.apply(Stop("node3"))
             await cluster.apply(Start("node3"))
-            await until(monitor, lambda state: "node3" in {observer.node for observer in state.observers.values()})
+            await until_state(
+                monitor, lambda state: "node3" in {observer.node for observer in state.observers.values()}
+            )

@@ -1,6 +1,5 @@
 """A monitor without a user recovers from rejections by itself."""
 
-import asyncio
 import random
 import time
 from collections.abc import AsyncIterator
@@ -23,6 +22,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
 from tests.core.sources.helios.small_gateway import SmallGateway, served
 from tests.etcd.live.fake_member import TOKEN, FakeMember, status_of
+from tests.support.waiting import until_state
 
 
 @pytest.fixture(autouse=True)
@@ -48,13 +48,9 @@ async def unattended(source: SourceOptions, folder: Path) -> AsyncIterator[Monit
 
 
 async def until_phase(monitor: Monitor, phase: Phase) -> None:
-    changed = asyncio.Event()
-    stop = monitor.listen(lambda _observation, _events: changed.set())
-    async with asyncio.timeout(50):
-        while not any(observer.connection.phase is phase for observer in monitor.state.observers.values()):
-            changed.clear()
-            await changed.wait()
-    stop()
+    await until_state(
+        monitor, lambda state: phase in {gateway.connection.phase for gateway in state.observers.values()}
+    )
 
 
 async def test_member_that_seemed_not_to_be_etcd_is_asked_again(tmp_path: Path) -> None:

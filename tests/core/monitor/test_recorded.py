@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from tests.support.waiting import until
 
 
 def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
@@ -40,12 +40,6 @@ async def stop(task: "asyncio.Task[None]") -> None:
     task.cancel()
     await asyncio.wait({task})
     assert task.cancelled() or task.exception() is None
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(180):
-        while not condition():  # noqa: ASYNC110 - there is no event for what another task does
-            await asyncio.sleep(0.02)
 
 
 @pytest.mark.slow

@@ -1,7 +1,5 @@
 """If observations could not be recorded, a replay continues with the next checkpoint."""
 
-import asyncio
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -14,6 +12,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
 from tests.qt.recordings import go_on
 from tests.qt.scene import NS, START_S, Story
+from tests.support.waiting import until
 
 BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
 
@@ -48,12 +47,6 @@ class JournalWithGaps:
         inbox._max_bytes = room
         go_on(story, AFTER_S)
         await self.is_written(story)
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - of what another thread does there is no event
-            await asyncio.sleep(0.005)
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ So does reading the recording at any time, in any order.
 
 import asyncio
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -34,6 +34,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
 from tests.core.cluster.scene import keep
+from tests.support.waiting import until
 
 FAULTS = 8
 STORY = ("leader_change", "leader_lost", "state_change", "peer_change", "node_unreachable")
@@ -64,14 +65,8 @@ class RecordedDemo:
         self.states: list[ClusterState] = []
         """Return the state after each observation."""
         self._news = asyncio.Event()
+        self.until = partial(until, changed=self._news)
         monitor.listen(self._see)
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait until the condition is true after an observation."""
-        async with asyncio.timeout(180):
-            while not condition():
-                self._news.clear()
-                await self._news.wait()
 
     def has(self, event_type: str) -> bool:
         """Return whether the event happened."""

@@ -11,7 +11,7 @@ import socket
 import ssl
 import subprocess
 import time
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import MappingProxyType
@@ -24,6 +24,7 @@ from helios_desktop.core.model.timestamps import format_timestamp
 from tests.e2e.etcd.logs import LoggedTruth, parse_logs
 from tests.e2e.etcd.network import PeerNetwork
 from tests.programs import find_server
+from tests.support.waiting import until
 
 ETCD: Final = find_server("etcd", "etcd")
 HOSTS: Final = ("127.0.0.1", "127.0.0.2", "127.0.0.3")
@@ -40,15 +41,6 @@ _EMPTY: Final[Mapping[str, Any]] = MappingProxyType({})
 
 class EtcdError(Exception):
     """A member refused a request. The text is its own."""
-
-
-async def until(holds: Callable[[], bool | Awaitable[bool]]) -> None:
-    """Wait until the condition holds. Only the time limit of the test ends that."""
-    while True:
-        result = holds()
-        if result if isinstance(result, bool) else await result:
-            return
-        await asyncio.sleep(0.05)
 
 
 def free_port() -> int:

@@ -24,8 +24,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from helios_desktop.api import Cluster, Health, connect
-from tests.e2e.etcd.cluster import ETCD, until
+from tests.e2e.etcd.cluster import ETCD
 from tests.programs import find_server
+from tests.support.waiting import until
 
 ETCDCTL: Final = find_server("etcd", "etcdctl")
 UNSHARE: Final = ("unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")

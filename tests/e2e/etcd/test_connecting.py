@@ -28,7 +28,8 @@ from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.addresses import etcd_endpoints
 from helios_desktop.etcd.live import MEMBERS as SOURCE
-from tests.e2e.etcd.cluster import ETCD, free_port, until
+from tests.e2e.etcd.cluster import ETCD, free_port
+from tests.support.waiting import until
 from tests.trust import pem_file
 
 pytestmark = pytest.mark.real_server

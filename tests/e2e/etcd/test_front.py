@@ -18,7 +18,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.members import MemberFinder
-from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
+from tests.e2e.etcd.cluster import ETCD, Cluster, free_port
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

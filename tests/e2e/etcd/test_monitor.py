@@ -19,10 +19,11 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
-from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
+from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
 from tests.programs import missing, skip_unless_ci
+from tests.support.waiting import until
 from tests.tools.truth.actual import UNKNOWN
 from tests.tools.truth.run import statements as all_statements
 

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import Shell, given_time
-from tests.e2e.etcd.cluster import Cluster, free_port, until
+from tests.e2e.etcd.cluster import Cluster, free_port
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

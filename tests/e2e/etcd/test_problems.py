@@ -26,7 +26,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.live.session import EtcdSession
-from tests.e2e.etcd.cluster import Certificates, Cluster, until
+from tests.e2e.etcd.cluster import Certificates, Cluster
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

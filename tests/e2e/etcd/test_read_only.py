@@ -7,8 +7,9 @@ from collections.abc import Callable
 import aiohttp
 import pytest
 
-from tests.e2e.etcd.cluster import Cluster, until
+from tests.e2e.etcd.cluster import Cluster
 from tests.e2e.etcd.test_problems import monitored
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

@@ -17,9 +17,10 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.e2e.etcd.cluster import Cluster, EtcdMember, free_port, until
+from tests.e2e.etcd.cluster import Cluster, EtcdMember, free_port
 from tests.e2e.etcd.laptop import PASSWORD, journal_at
 from tests.examples import IS_FUZZING
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

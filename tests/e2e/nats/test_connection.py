@@ -9,7 +9,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.coordinator import Coordinator
 from tests.e2e.nats.gateways import NatsServer
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

@@ -26,7 +26,7 @@ from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsConnection
 from helios_gateway.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
 from tests.e2e.nats.gateways import NatsServer
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

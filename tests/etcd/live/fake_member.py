@@ -5,7 +5,7 @@ import json
 import socket
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
@@ -32,6 +32,7 @@ from helios_desktop.etcd.live.routes.choice import open_route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.session import EtcdSession
+from tests.support.waiting import until
 
 TOKEN: Final = "AbCdEfGhIjKlMnOp.12"
 NO_TOKEN: Final = GRPCError(Status.INVALID_ARGUMENT, "etcdserver: user name is empty")
@@ -151,6 +152,7 @@ class Watched:
         self.observations: list[Observation] = []
         self.found: Mapping[str, Address] = {}
         self._changed = asyncio.Event()
+        self.until = partial(until, changed=self._changed)
         self.pace = Pace(slowdown)
         options = SessionOptions(endpoint.address.name, self._add, time.time_ns, pace=self.pace)
         self.session = EtcdSession(endpoint, replace(options, on_members=self._set_found))
@@ -161,13 +163,6 @@ class Watched:
 
     def _set_found(self, found: Mapping[str, Address]) -> None:
         self.found = found
-
-    async def until(self, is_there: Callable[[], object]) -> None:
-        """Wait for a condition, which is checked after each observation."""
-        async with asyncio.timeout(60):
-            while not is_there():
-                self._changed.clear()
-                await self._changed.wait()
 
     async def more_statuses(self, count: int = 3) -> None:
         """Wait for that many further statuses."""

@@ -11,8 +11,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.e2e.etcd.cluster import until
 from tests.etcd.live.fake_member import FakeMember, status_of, watching
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.usefixtures("short_periods")
 CLOSED = "http://127.0.0.1:1"

@@ -3,7 +3,6 @@
 `ssh` starts sshd as its ProxyCommand, in a mount namespace in which the node's files cover /etc.
 """
 
-import asyncio
 import contextlib
 import functools
 import os
@@ -158,10 +157,3 @@ class User:
         if not question.is_secret:
             return "yes"
         return self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
-
-
-async def until(holds: Callable[[], object]) -> None:
-    """Wait for a change in another process."""
-    async with asyncio.timeout(60):
-        while not holds():  # noqa: ASYNC110 - it sends no event
-            await asyncio.sleep(0.02)

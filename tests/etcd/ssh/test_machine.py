@@ -19,7 +19,8 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.ssh import machine as machine_module
 from helios_desktop.etcd.ssh.machine import SshMachine, SshMachines
 from helios_desktop.etcd.ssh.questions import Secret
-from tests.etcd.ssh.nodes import PASSWORD, Laptop, User, processes, until
+from tests.etcd.ssh.nodes import PASSWORD, Laptop, User, processes
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
 

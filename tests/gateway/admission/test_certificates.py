@@ -29,7 +29,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.gateway.served import Until
+from tests.support.waiting import until
 from tests.systems import NO_SUCH_FILE, posix_files
 
 
@@ -109,7 +109,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
 
 @pytest.mark.slow
 async def test_unfinished_tls_handshakes_count_against_the_address_limit(
-    authority: Authority, certificates: Certificates, until: Until, caplog: pytest.LogCaptureFixture
+    authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:
     cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
     limits = Limits(header_s=2.0, connections=12, connections_per_address=8)
@@ -166,9 +166,7 @@ async def test_login_and_socket_work_over_tls(secure: Secure) -> None:
         assert (await socket.receive_json(timeout=60))["type"] == "status"
 
 
-async def test_closing_a_websocket_over_tls_logs_no_error(
-    secure: Secure, until: Until, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_closing_a_websocket_over_tls_logs_no_error(secure: Secure, caplog: pytest.LogCaptureFixture) -> None:
     hub, connections = secure.gateway.hub, secure.gateway.client_limits.connections
     url = secure.gateway.ports["node1"].url
     async with secure.http.post(f"{url}/api/auth/login", json={"username": "admin", "password": "admin123"}) as answer:
@@ -214,7 +212,7 @@ async def test_renewed_certificate_keeps_open_sockets(
 
 
 async def test_changed_certificate_is_loaded_without_a_signal(
-    secure: Secure, authority: Authority, certificates: Certificates, until: Until
+    secure: Secure, authority: Authority, certificates: Certificates
 ) -> None:
     before = await secure.serial_shown()
     watching = asyncio.create_task(certificates.watch(0.01))
@@ -228,7 +226,7 @@ async def test_changed_certificate_is_loaded_without_a_signal(
 
 
 async def test_incomplete_certificate_renewal_is_logged_once(
-    secure: Secure, authority: Authority, certificates: Certificates, until: Until, caplog: pytest.LogCaptureFixture
+    secure: Secure, authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:
     before = await secure.serial_shown()
     looks = 0
@@ -325,7 +323,7 @@ def test_readable_tls_key_is_rejected_with_the_chmod_command(
 
 @posix_files
 async def test_renewed_tls_key_is_used_as_soon_as_it_is_private(
-    authority: Authority, until: Until, caplog: pytest.LogCaptureFixture
+    authority: Authority, caplog: pytest.LogCaptureFixture
 ) -> None:
     certificates = Certificates(authority.certificate, authority.key)
     caplog.set_level(logging.INFO)

@@ -11,12 +11,11 @@ from msgspec.structs import replace
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.limits import Limits
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.gateway.served import SLOW, Serve, Until
+from tests.gateway.served import SLOW, Serve
+from tests.support.waiting import until
 
 
-async def test_socket_limit_per_user_does_not_affect_others(
-    serve: Serve, until: Until, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_socket_limit_per_user_does_not_affect_others(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
     limits = replace(SLOW, sockets_per_user=2)
     async with serve(limits=limits, readonly_may_watch=True) as served:
         async with await served.open() as first:
@@ -99,7 +98,7 @@ async def test_connection_rate_limit_responds_before_the_request(
 @pytest.mark.parametrize("is_reset", [True, False])
 @pytest.mark.parametrize("limits", [replace(SLOW, connects_per_s=SELDOM_PER_S, connects_burst=2), SLOW])
 async def test_client_that_disconnects_before_accept_leaves_nothing(
-    serve: Serve, until: Until, caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
+    serve: Serve, caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
 ) -> None:
     async with serve(limits=limits) as served:
         async with witness(served):
@@ -118,7 +117,7 @@ async def test_proxy_connections_are_not_limited_per_address(serve: Serve) -> No
             assert b" 404 " in await raw(port, ASK)
 
 
-async def test_connection_limit_returns_503_with_retry_after(serve: Serve, until: Until) -> None:
+async def test_connection_limit_returns_503_with_retry_after(serve: Serve) -> None:
     async with serve(limits=replace(SLOW, connections=1)) as served:
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
@@ -130,9 +129,7 @@ async def test_connection_limit_returns_503_with_retry_after(serve: Serve, until
         assert len(served.gateway.client_limits.connections) == 1
 
 
-async def test_one_address_cannot_use_all_connections(
-    serve: Serve, until: Until, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_one_address_cannot_use_all_connections(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
     async with serve(limits=replace(SLOW, connections_per_address=3)) as served:
         connections, port = served.gateway.client_limits.connections, served.gateway.ports["node1"].number
         await until(lambda: len(connections) == 1)

@@ -16,12 +16,10 @@ from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
-from tests.gateway.served import SLOW, Serve, Until
+from tests.gateway.served import SLOW, Serve
 
 
-async def test_wrong_passwords_cause_a_wait_with_retry_after(
-    serve: Serve, until: Until, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_wrong_passwords_cause_a_wait_with_retry_after(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
     async with serve(limits=replace(SLOW, login_free=2, login_wait_s=1000.0), is_proxied=True) as served:
         async with witness(served):
             for _ in range(3):

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import SLOW, Serve, Served, Until
+from tests.gateway.served import SLOW, Serve, Served
+from tests.support.waiting import until
 
 
 async def test_message_rate_limit_sends_errors_then_closes(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
@@ -76,7 +77,7 @@ async def test_flood_is_not_parsed_after_the_close_frame(serve: Serve) -> None:
                 assert await ws.reader.read() == b""
 
 
-async def test_flood_during_the_closing_handshake_is_not_parsed(serve: Serve, until: Until) -> None:
+async def test_flood_during_the_closing_handshake_is_not_parsed(serve: Serve) -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
     async with serve(limits=limits) as served:
         with await RawSocket.open(served) as ws:
@@ -188,7 +189,7 @@ async def test_repeated_malformed_messages_close_the_socket(serve: Serve, caplog
 
 
 async def test_too_large_message_gets_an_error_before_the_close_frame(
-    served: Served, until: Until, caplog: pytest.LogCaptureFixture
+    served: Served, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with await served.open() as ws, witness(served):
         await ws.send_str("geheim" + "x" * (64 << 10))

@@ -17,7 +17,8 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.gateway.served import SLOW, Serve, Served, Until
+from tests.gateway.served import SLOW, Serve, Served
+from tests.support.waiting import until
 
 
 async def test_slow_and_large_requests_are_rejected_counted_and_logged(
@@ -131,7 +132,7 @@ async def test_disconnect_before_the_handler_starts_is_not_logged_as_an_error(
 
 
 async def test_disconnect_within_a_body_is_not_logged_as_an_error(
-    served: Served, until: Until, caplog: pytest.LogCaptureFixture
+    served: Served, caplog: pytest.LogCaptureFixture
 ) -> None:
     gateway = served.gateway
     port, before = gateway.ports["node1"].number, len(gateway.client_limits.connections)

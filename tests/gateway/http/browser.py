@@ -14,6 +14,7 @@ from typing import Any, Final
 import aiohttp
 
 from tests.programs import missing, skip_unless_ci
+from tests.support.waiting import until
 
 _OPTIONS: Final = (
     "--headless",
@@ -58,8 +59,7 @@ class Page:
 
     async def until(self, code: str) -> None:
         """Wait until the expression is true."""
-        while not await self.run(code):  # noqa: ASYNC110 - only the browser knows it
-            await asyncio.sleep(0.05)
+        await until(lambda: self.run(code))
 
     async def show(self, url: str, width: int, scheme: str = "dark") -> None:
         """Load a page in a window of this width."""

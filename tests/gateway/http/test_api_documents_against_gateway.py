@@ -25,7 +25,8 @@ from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, Tak
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.model.documented import SERVER_MESSAGE_TYPES
-from tests.gateway.served import Serve, Served, until
+from tests.gateway.served import Serve, Served
+from tests.support.waiting import until
 
 Message = dict[str, Any]
 NOT_ANSWERED_WELL: Final = {"/ws/cluster", "/api/auth/login", "/api/v1/auth/logout", "/api/recording"}

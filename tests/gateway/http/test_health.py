@@ -12,7 +12,8 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_gateway.http.health import STALL_TIMEOUT_S
-from tests.gateway.served import Serve, Served, Until
+from tests.gateway.served import Serve, Served
+from tests.support.waiting import until
 
 OPENMETRICS = "application/openmetrics-text; version=1.0.0"
 
@@ -32,7 +33,7 @@ async def figures(served: Served) -> dict[tuple[str, str], float]:
     }
 
 
-async def test_health_checks_need_no_token_and_no_allowed_host(served: Served, until: Until) -> None:
+async def test_health_checks_need_no_token_and_no_allowed_host(served: Served) -> None:
     assert await ask(served, "/healthz", Host="10.1.2.3") == (200, "ok\n")
     await until(served.gateway.health.is_ready)
     assert await ask(served, "/readyz", Host="10.1.2.3") == (200, "ready\n")

@@ -16,7 +16,7 @@ from helios_gateway.http import recording_queue, rest
 from helios_gateway.http.recording_queue import MAX_PER_LOGIN, QueueFullError, RecordingQueue
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 HANGS, HUGE, SMALL = 1, 2, 3
 

@@ -10,7 +10,8 @@ import pytest
 
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import Serve, Served, Until
+from tests.gateway.served import Serve, Served
+from tests.support.waiting import until
 
 PLAIN = "text/plain; charset=utf-8"
 
@@ -168,7 +169,7 @@ async def test_invalid_fault_names_its_field(served: Served, body: Any, field: s
     assert not answer["ok"]
 
 
-async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served, until: Until) -> None:
+async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served) -> None:
     async def uptime_ms() -> int:
         text = (await ask(served, "GET", "/admin/cluster/uptime", headers=served.headers))[1]
         return int(json.loads(text)["current_uptime_ms"])
@@ -280,7 +281,7 @@ async def test_responses_have_no_software_versions(served: Served) -> None:
 
 
 async def test_connection_limit_rejects_clients_until_one_disconnects(
-    serve: Serve, until: Until, caplog: pytest.LogCaptureFixture
+    serve: Serve, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with serve(limits=Limits(status_s=3600, latency_s=3600, uptime_s=3600, connections=3)) as served:
         port = served.gateway.ports["node1"].number

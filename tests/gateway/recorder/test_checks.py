@@ -39,8 +39,8 @@ from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.alerts.test_channels import Chat
-from tests.gateway.served import until
 from tests.gateway.test_service import Manager
+from tests.support.waiting import until
 from tests.systems import CONFIG_HOME, DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")

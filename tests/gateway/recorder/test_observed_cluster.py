@@ -63,7 +63,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.journal.checks import check_whole
 from tests.e2e.attacks.test_attacks_on_tokens import forgeries
-from tests.gateway.served import until
+from tests.support.waiting import until
 from tests.systems import DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")

@@ -13,7 +13,8 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import Serve, Served, Until
+from tests.gateway.served import Serve, Served
+from tests.support.waiting import until
 
 LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unsent_bytes=50_000)
 HASTY = replace(LIMITS, lag_s=0.05)
@@ -74,7 +75,7 @@ async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = Non
             assert served.gateway.hub.client_count("node1") == 1
 
 
-async def check_that_it_is_closed(serve: Serve, until: Until) -> None:
+async def check_that_it_is_closed(serve: Serve) -> None:
     """Check the last messages of a client that has not recovered."""
     async with serve(limits=HASTY) as served, await served.open() as good:
         await good.receive_json(timeout=60)
@@ -107,11 +108,11 @@ async def test_unsent_data_is_counted_with_tls(serve: Serve) -> None:
     await check_that_it_goes_on(serve, trust, tls=tls)
 
 
-async def test_client_that_never_reads_is_closed_without_affecting_others(serve: Serve, until: Until) -> None:
-    await check_that_it_is_closed(serve, until)
+async def test_client_that_never_reads_is_closed_without_affecting_others(serve: Serve) -> None:
+    await check_that_it_is_closed(serve)
 
 
-async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve, until: Until) -> None:
+async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve) -> None:
     async with serve(limits=HASTY) as served:
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
             result = await stall(served)
@@ -129,8 +130,8 @@ async def test_dropped_messages_are_reported_before_any_close(serve: Serve) -> N
             assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4404, result)
 
 
-def test_slow_clients_are_handled_with_uvloop(serve: Serve, until: Until) -> None:
+def test_slow_clients_are_handled_with_uvloop(serve: Serve) -> None:
     uvloop = pytest.importorskip("uvloop")
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         runner.run(check_that_it_goes_on(serve))
-        runner.run(check_that_it_is_closed(serve, until))
+        runner.run(check_that_it_is_closed(serve))

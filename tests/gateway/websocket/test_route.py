@@ -13,7 +13,8 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
-from tests.gateway.served import SLOW, Serve, Served, Until
+from tests.gateway.served import SLOW, Serve, Served
+from tests.support.waiting import until
 
 GUIDE_DATA = {
     "status": {
@@ -40,7 +41,7 @@ def subscribe(**wanted: object) -> str:
     return json.dumps({"type": "subscribe", "data": wanted})
 
 
-async def test_messages_have_the_documented_keys_and_types(serve: Serve, until: Until) -> None:
+async def test_messages_have_the_documented_keys_and_types(serve: Serve) -> None:
     async with serve(seed=3, is_calm=True, limits=QUICK, speed=50.0) as served:
         seen: dict[str, dict[str, Any]] = {}
 

@@ -1,7 +1,7 @@
 """Alerts come from all open clusters, shown or not, and notifications follow the settings."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,7 @@ from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
 from tests.qt.scene import Story
+from tests.support.waiting import until
 
 STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
 
@@ -211,11 +212,8 @@ async def desk(world: World) -> AsyncIterator[NotificationBench]:
     assert made.failures == []
 
 
-Until = Callable[[Callable[[], bool]], Any]
-
-
 async def test_resolved_notification_replaces_that_of_the_lost_leader(
-    world: World, desk: NotificationBench, live: Story, until: Until
+    world: World, desk: NotificationBench, live: Story
 ) -> None:
     world.want(AlertSettings(sound=True))
     opened = world.open(live)
@@ -244,7 +242,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
 
 
 async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown(
-    world: World, desk: NotificationBench, live: Story, until: Until
+    world: World, desk: NotificationBench, live: Story
 ) -> None:
     desk.screen.problem = "No service."
     world.open(live)
@@ -258,7 +256,7 @@ async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown
     assert (desk.notifying.problem, len(desk.by_tray)) == ("", 1)
 
 
-async def test_system_without_a_service_needs_the_tray(world: World, live: Story, until: Until) -> None:
+async def test_system_without_a_service_needs_the_tray(world: World, live: Story) -> None:
     desk = NotificationBench(world)
     desk.notifying.begin(None)
     world.open(live)
@@ -272,7 +270,7 @@ async def test_system_without_a_service_needs_the_tray(world: World, live: Story
     await desk.tasks.close()
 
 
-async def test_missing_service_is_detected_before_the_first_alert(world: World, until: Until) -> None:
+async def test_missing_service_is_detected_before_the_first_alert(world: World) -> None:
     desk = NotificationBench(world)
     desk.screen.problem = "No service."
     desk.notifying.begin(desk.screen)
@@ -281,7 +279,7 @@ async def test_missing_service_is_detected_before_the_first_alert(world: World, 
 
 
 async def test_closing_a_cluster_withdraws_its_notifications(
-    world: World, desk: NotificationBench, live: Story, until: Until
+    world: World, desk: NotificationBench, live: Story
 ) -> None:
     opened = world.open(live)
     lose_leader(live)

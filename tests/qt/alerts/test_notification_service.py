@@ -11,7 +11,6 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
 from tests.programs import needs
-from tests.qt.recordings import Until
 
 pytest.importorskip("dbus_fast", reason="only Linux uses D-Bus")
 
@@ -20,6 +19,7 @@ from jeepney.wrappers import new_error, new_method_return
 
 from helios_desktop.qt.alerts.notification_service import NotificationService, notify_message
 from tests.qt.notification_daemon import notification_daemon, session_bus
+from tests.support.waiting import until
 
 ICON = Path("/usr/share/icons/helios.svg")
 needs_bus = needs("dbus-daemon")
@@ -47,7 +47,7 @@ def test_body_is_escaped_only_if_the_service_supports_markup() -> None:
 
 @needs_bus
 async def test_notification_replaces_the_previous_one_and_a_click_reports_its_key(
-    bus: str, until: Until, monkeypatch: pytest.MonkeyPatch
+    bus: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_ACTIVATION_TOKEN", "")  # so that it is restored
     opened: list[Any] = []

@@ -24,9 +24,10 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
-from tests.qt.recordings import Until, journal, written
+from tests.qt.recordings import journal, written
 from tests.qt.scene import NS, Story
 from tests.qt.user import choose_action
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
@@ -67,7 +68,7 @@ async def desk(
     await program.fleet.end()
 
 
-async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: Desk, live: Story, until: Until) -> None:
+async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: Desk, live: Story) -> None:
     window, host = desk.host.window, desk.host
     opened = desk.open(live)
     other = desk.open(Story(name="Staging"))
@@ -112,7 +113,7 @@ async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) 
 
 @pytest.mark.parametrize("has_tray", [True, False])
 async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
-    desk: Desk, live: Story, until: Until, monkeypatch: pytest.MonkeyPatch, has_tray: bool
+    desk: Desk, live: Story, monkeypatch: pytest.MonkeyPatch, has_tray: bool
 ) -> None:
     alerted: list[object] = []
     monkeypatch.setattr(QApplication, "alert", alerted.append)
@@ -124,9 +125,9 @@ async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
 
 
 @pytest.mark.slow
-async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:
+async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path) -> None:
     story = await journal(tmp_path / "demo.journal")
-    path = await written(story, until)
+    path = await written(story)
     window, host = desk.host.window, desk.host
     host.window.view.navigator.show(desk.open(story))
     replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
@@ -138,7 +139,7 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
     await story.monitor.close_recording()
 
 
-async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_path: Path, until: Until) -> None:
+async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_path: Path) -> None:
     code = "import pathlib, sys; pathlib.Path(sys.argv[1]).write_bytes(sys.stdin.buffer.read())"
     path = tmp_path / "alert.json"
     command = shlex.join([sys.executable, "-c", code, str(path)])

@@ -13,9 +13,10 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
-from tests.qt.recordings import Until, go_on, written
+from tests.qt.recordings import go_on, written
 from tests.qt.scene import Story
 from tests.qt.user import choose_action, click, press
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
@@ -39,7 +40,7 @@ def seen(window: MainWindow) -> tuple[str, str]:
     return window.windowTitle(), button.text() if button.isVisible() else ""
 
 
-async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> None:
+async def go_to(place: str, window: MainWindow, story: Story) -> None:
     match place:
         case "paused":
             press(window, "Ctrl+P")
@@ -54,7 +55,7 @@ async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> N
             story.phase("node1", Phase.SYNCING)
             story.phase("node1", Phase.LIVE)
             go_on(story, 70, leader="node2", term=5)
-            await written(story, until)
+            await written(story)
             window.view.navigator.open_incident(incident)
             await until(lambda: window.panels.title.isVisible() and window.view.is_replay)
         case page:
@@ -64,9 +65,9 @@ async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> N
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
 @pytest.mark.parametrize("place", ["paused", "past", "past incident", "clusters.all", "clusters.manage"])
 async def test_key_leads_back_to_the_live_cluster(
-    window: MainWindow, host: WindowHost, recorded: Story, until: Until, place: str, keys: str
+    window: MainWindow, host: WindowHost, recorded: Story, place: str, keys: str
 ) -> None:
-    await go_to(place, window, recorded, until)
+    await go_to(place, window, recorded)
     assert seen(window) != LIVE
     press(window, keys)
     assert seen(window) == LIVE
@@ -111,7 +112,7 @@ async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWind
 
 
 async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
-    window: MainWindow, host: WindowHost, tmp_path: Path, until: Until
+    window: MainWindow, host: WindowHost, tmp_path: Path
 ) -> None:
     write_example(path := tmp_path / "example.helios")
     await host.open_recording(path)
@@ -123,7 +124,7 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     assert (seen(window), len(host.opened)) == (LIVE, 2)
 
 
-async def test_ctrl_w_closes_one_live_cluster_and_says_so(window: MainWindow, host: WindowHost, until: Until) -> None:
+async def test_ctrl_w_closes_one_live_cluster_and_says_so(window: MainWindow, host: WindowHost) -> None:
     banner = window.panels.banner
     press(window, "Ctrl+W")
     await until(lambda: banner.text == "Demo was closed, and is no longer monitored.")

@@ -19,8 +19,8 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.qt.recordings import Until
 from tests.qt.user import choose_action, click
+from tests.support.waiting import until
 
 pytestmark = [
     pytest.mark.slow,
@@ -61,7 +61,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
     assert [opened.config.name for opened in program.fleet.opened] == ["a", "b"]
 
 
-async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program, until: Until) -> None:
+async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program) -> None:
     await _open_request(request_for("b"), program, host)
     window = host.window
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
@@ -71,9 +71,7 @@ async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, p
 
 
 @pytest.mark.parametrize("link", ["", "helios://127.0.0.1:10"])
-async def test_request_is_not_lost_to_an_open_dialog(
-    host: WindowHost, program: Program, until: Until, link: str
-) -> None:
+async def test_request_is_not_lost_to_an_open_dialog(host: WindowHost, program: Program, link: str) -> None:
     def shown() -> list[ConnectDialog]:
         return [dialog for dialog in host.window.findChildren(ConnectDialog) if dialog.isVisible()]
 
@@ -113,9 +111,7 @@ def test_a_request_is_decoded_unchanged() -> None:
     assert OpenRequest.decode(request.encode()) == request
 
 
-async def test_missing_password_of_the_first_start_is_asked_in_the_window(
-    host: WindowHost, program: Program, until: Until
-) -> None:
+async def test_missing_password_of_the_first_start_is_asked_in_the_window(host: WindowHost, program: Program) -> None:
     source = GivenSource(SourceOptions(name="b"))
     opening = asyncio.create_task(_open(StartOptions(request_for("b"), source.resolve, None, None), host))
     await until(lambda: host.window.findChild(QuestionDialog) is not None)

@@ -19,8 +19,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
-from tests.qt.recordings import Until
 from tests.qt.user import choose, click, fill, press
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -31,7 +31,7 @@ def plain(text: str) -> str:
     return " ".join(text.split())
 
 
-async def opened(window: MainWindow, kind: type[D], until: Until) -> D:
+async def opened(window: MainWindow, kind: type[D]) -> D:
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(kind)))
     return next(dialog for dialog in window.findChildren(kind) if dialog.isVisible())
 
@@ -48,12 +48,12 @@ def details(window: MainWindow, node: str) -> str:
 
 
 @pytest.fixture
-async def guide(host: WindowHost, until: Until) -> AsyncIterator[GuideServer]:
+async def guide(host: WindowHost) -> AsyncIterator[GuideServer]:
     """Connect to the guide's server, as a user does."""
     window = host.window
     async with guide_server() as server:
         click(window.start_page.connect_)
-        dialog = await opened(window, ConnectDialog, until)
+        dialog = await opened(window, ConnectDialog)
         form = dialog.form
         for field, text in ((form.address, server.url), (form.username, USERNAME), (form.password, PASSWORD)):
             fill(field, text)
@@ -62,14 +62,14 @@ async def guide(host: WindowHost, until: Until) -> AsyncIterator[GuideServer]:
         yield server
 
 
-async def push_examples(guide: GuideServer, window: MainWindow, until: Until) -> None:
+async def push_examples(guide: GuideServer, window: MainWindow) -> None:
     for message_type, data in EXAMPLES.items():
         await guide.push(message_type, data)
     guide.status |= {"term": 6, "peers": ["node2", "node3", "node4"]}
     await until(lambda: window.panels.header.headline.text == "node1 is leader in term 6")
 
 
-async def test_launch_offers_the_demo_and_a_connection(host: WindowHost, until: Until) -> None:
+async def test_launch_offers_the_demo_and_a_connection(host: WindowHost) -> None:
     window = host.window
     await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
     assert window.start_page.demo.isVisible()
@@ -78,7 +78,7 @@ async def test_launch_offers_the_demo_and_a_connection(host: WindowHost, until: 
     await window.wait_closed()
 
 
-async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: Program, until: Until) -> None:
+async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: Program) -> None:
     window, panels = host.window, host.window.panels
     program.demo_options = DemoOptions(seed=1, speed=5)
     click(window.start_page.demo)
@@ -92,10 +92,10 @@ async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, p
     await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
 
 
-async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost, until: Until) -> None:
+async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost) -> None:
     window, panels = host.window, host.window.panels
     assert "The state of node2 and node3 is unknown." in panels.header.headline.sentence
-    await push_examples(guide, window, until)
+    await push_examples(guide, window)
     await until(lambda: "became leader, term 6" in timeline(window))
     for row in (
         "node1 took a snapshot at index 1000: 1.05 MB in 150 ms",
@@ -131,16 +131,16 @@ async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host
         assert value in shown
 
 
-async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: WindowHost, until: Until) -> None:
+async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: WindowHost) -> None:
     click(host.window.panels.header.subscriptions)
     click(next(row for row in host.window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"))
     wanted = {topic.value: topic is not Topic.LATENCY for topic in Topic}
     await until(lambda: guide.subscriptions[-1][1] == wanted)
 
 
-async def export(window: MainWindow, file_format: Format, path: Path, until: Until) -> str:
+async def export(window: MainWindow, file_format: Format, path: Path) -> str:
     click(window.panels.timeline.header.export)
-    dialog = await opened(window, ExportDialog, until)
+    dialog = await opened(window, ExportDialog)
     click(dialog.scopes[-1])
     click(dialog.formats.buttons[file_format])
     dialog.path.setText(str(path))
@@ -150,30 +150,28 @@ async def export(window: MainWindow, file_format: Format, path: Path, until: Unt
     return path.read_text("utf-8-sig")  # noqa: ASYNC240 - a small file
 
 
-async def test_export_has_each_field_of_each_message(
-    guide: GuideServer, host: WindowHost, until: Until, tmp_path: Path
-) -> None:
+async def test_export_has_each_field_of_each_message(guide: GuideServer, host: WindowHost, tmp_path: Path) -> None:
     window = host.window
-    await push_examples(guide, window, until)
+    await push_examples(guide, window)
 
-    _meta, *events = map(json.loads, (await export(window, Format.EVENTS, tmp_path / "a.jsonl", until)).splitlines())
+    _meta, *events = map(json.loads, (await export(window, Format.EVENTS, tmp_path / "a.jsonl")).splitlines())
     exported = {event["type"]: event for event in reversed(events)}
     for message_type, data in EXAMPLES.items():
         assert exported[message_type]["timestamp"] == TIMESTAMP
         assert exported[message_type]["data"].items() >= data.items()
 
-    log = await export(window, Format.LOG, tmp_path / "a.log", until)
+    log = await export(window, Format.LOG, tmp_path / "a.log")
     logged = {message["type"]: message for message in (json.loads(line[20:]) for line in log.splitlines()[::-1])}
     assert {message_type: logged[message_type]["data"] for message_type in EXAMPLES} == EXAMPLES
     assert logged["state_change"]["node"] == "node1"
 
-    rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv", until)).splitlines())
+    rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv")).splitlines())
     summaries = {row["type"]: plain(row["summary"]) for row in rows}
     assert summaries.keys() >= EXAMPLES.keys()
     assert summaries["state_change"] == "node1 became leader, term 6"
 
 
-async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost, until: Until) -> None:
+async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost) -> None:
     window = host.window
     choose(window, "Cluster", "Disconnect")
     await until(lambda: not guide.sockets)

@@ -23,8 +23,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.guide_server import PASSWORD, USERNAME, guide_server
-from tests.qt.recordings import Until
 from tests.qt.user import click, fill, press
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
@@ -57,7 +57,7 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: 
     return run
 
 
-async def sign_in(window: MainWindow, name: str, until: Until) -> None:
+async def sign_in(window: MainWindow, name: str) -> None:
     await until(lambda: isinstance(QApplication.activeModalWidget(), ConnectDialog))
     dialog, header = QApplication.activeModalWidget(), window.panels.header
     assert isinstance(dialog, ConnectDialog)
@@ -71,7 +71,7 @@ async def sign_in(window: MainWindow, name: str, until: Until) -> None:
 
 @pytest.mark.parametrize("name", ["prod", ""], ids=["saved", "unsaved"])
 async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
-    start: Start, last: SessionFile, tmp_path: Path, until: Until, name: str
+    start: Start, last: SessionFile, tmp_path: Path, name: str
 ) -> None:
     async with guide_server() as server, guide_server() as other:
         cluster = SavedCluster(id=name, name=name, addresses=(server.url,), username=USERNAME)
@@ -80,13 +80,13 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
         name = name or server.url.removeprefix("http://")
         last.write(LastSession((LastCluster(is_shown=True), LastCluster(cluster))))
         async with start() as window:
-            await sign_in(window, name, until)
+            await sign_in(window, name)
             button = window.panels.header.subscriptions
             click(button)
             click(button.popover.switches[Topic.LATENCY])
             press(button.popover, "Esc")
         async with start() as window:
-            await sign_in(window, name, until)
+            await sign_in(window, name)
             button, banner, before = window.panels.header.subscriptions, window.panels.banner, window.view.live
             assert button.topics == ALL_TOPICS - {Topic.LATENCY}
             click(button)
@@ -102,15 +102,15 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
             assert button.text() == f"{len(Topic) - 2} of {len(Topic)}"
 
 
-async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile, until: Until) -> None:
+async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile) -> None:
     async with guide_server() as one, guide_server() as two:
         first, second = (server.url.removeprefix("http://") for server in (one, two))
         clusters = (SavedCluster(id="", name="", addresses=(server.url,), username=USERNAME) for server in (one, two))
         last.write(LastSession(tuple(map(LastCluster, clusters))))
         async with start() as window:
             banner = window.panels.banner
-            await sign_in(window, first, until)
+            await sign_in(window, first)
             await until(lambda: banner.text == f"Not monitored until you sign in: {second}.")
             click(banner.go_to)
-            await sign_in(window, second, until)
+            await sign_in(window, second)
             assert "Not monitored" not in banner.text

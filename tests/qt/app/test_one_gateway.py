@@ -19,8 +19,8 @@ from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from tests.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
 from tests.qt.app.test_main_tasks import opened, plain, timeline
-from tests.qt.recordings import Until
 from tests.qt.user import click
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 LOGIN = Credentials(USERNAME, PASSWORD)
@@ -43,7 +43,7 @@ def says(host: WindowHost, text: str) -> Callable[[], bool]:
 
 
 @pytest.fixture
-async def monitor(host: WindowHost, server: GuideServer, until: Until) -> Monitor:
+async def monitor(host: WindowHost, server: GuideServer) -> Monitor:
     connected = await connect(host, server)
     await until(says(host, "node1 is leader in term 5"))
     return connected
@@ -51,7 +51,7 @@ async def monitor(host: WindowHost, server: GuideServer, until: Until) -> Monito
 
 @pytest.mark.slow
 async def test_not_connected_counts_from_the_end_of_the_connection(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+    host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
     await server.stop()
     await until(lambda: monitor.state.gaps != () and says(host, "Not connected")())
@@ -63,7 +63,7 @@ async def test_not_connected_counts_from_the_end_of_the_connection(
 
 @pytest.mark.slow
 async def test_election_during_a_gap_happened_by_the_reconnect(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+    host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
     await server.stop()
     await until(says(host, "Not connected"))
@@ -75,7 +75,7 @@ async def test_election_during_a_gap_happened_by_the_reconnect(
 
 @pytest.mark.slow
 async def test_tile_follows_state_changes_without_statuses(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+    host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
     tiles = host.window.panels.nodes.tiles
     monitor.subscribe(frozenset({Topic.STATE_CHANGES, Topic.PEER_CHANGES}))
@@ -88,9 +88,7 @@ async def test_tile_follows_state_changes_without_statuses(
 
 
 @pytest.mark.slow
-async def test_adding_a_gateway_keeps_the_history(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
-) -> None:
+async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: GuideServer, monitor: Monitor) -> None:
     window, banner = host.window, host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
@@ -115,7 +113,7 @@ async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest
     ids=["expired", "opaque"],
 )
 async def test_refused_token_does_not_blame_the_password(
-    host: WindowHost, server: GuideServer, until: Until, token: str, sentence: str
+    host: WindowHost, server: GuideServer, token: str, sentence: str
 ) -> None:
     await connect(host, server, Credentials(token=token))
     await until(says(host, sentence))
@@ -123,18 +121,16 @@ async def test_refused_token_does_not_blame_the_password(
 
 @pytest.mark.parametrize("credentials", [Credentials(), LOGIN])
 async def test_server_without_authentication_works(
-    host: WindowHost, server: GuideServer, until: Until, credentials: Credentials
+    host: WindowHost, server: GuideServer, credentials: Credentials
 ) -> None:
     server.has_login = False
     await connect(host, server, credentials)
     await until(says(host, "node1 is leader in term 5"))
 
 
-async def test_server_that_requires_a_login_opens_the_dialog(
-    host: WindowHost, server: GuideServer, until: Until
-) -> None:
+async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, server: GuideServer) -> None:
     await connect(host, server, Credentials())
-    dialog = await opened(host.window, ConnectDialog, until)
+    dialog = await opened(host.window, ConnectDialog)
     click(dialog.accept_button)
     await until(lambda: dialog.test.summary.title == "Login required")
     dialog.reject()
@@ -143,7 +139,7 @@ async def test_server_that_requires_a_login_opens_the_dialog(
 
 @pytest.mark.slow
 async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+    host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
     first, second = (message_text("error", {"error": text}) for text in ("first", "second"))
     await server.send(f"{first}\r\n{second}\n")
@@ -154,7 +150,7 @@ async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
 
 
 async def test_what_is_not_understood_is_counted_in_the_top_bar(
-    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+    host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
     await server.send("{")
     await server.push("rebalance", {})

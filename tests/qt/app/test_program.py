@@ -1,7 +1,5 @@
 """Several clusters with real gateways in one program are monitored and recorded independently."""
 
-import asyncio
-from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 
@@ -19,17 +17,12 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_gateway.demo.demo_cluster import DemoOptions
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from tests.support.waiting import until
 
 
 def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
     address = parse_address(gateway.url)
     return ClusterConfig(address.name, (address,), Credentials(gateway.username, gateway.password))
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(180):
-        while not condition():  # noqa: ASYNC110 - what a gateway does has no event here
-            await asyncio.sleep(0.02)
 
 
 def phases(opened: OpenCluster) -> set[Phase]:

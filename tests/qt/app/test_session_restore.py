@@ -1,7 +1,7 @@
 """The last session is restored, also if one cluster fails, but not after repeated crashes."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
 STAGE = SavedCluster(id="stage", name="staging", addresses=("http://127.0.0.1:10",), username="ops")
@@ -59,12 +60,6 @@ class Home:
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
     return Home(tmp_path)
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(180):
-        while not condition():  # noqa: ASYNC110 - there is no event for what another task does
-            await asyncio.sleep(0.01)
 
 
 def names(program: Program) -> list[str]:

@@ -24,8 +24,8 @@ from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.etcd.logs.real_logs import REAL
-from tests.qt.recordings import Until
 from tests.qt.user import choose_action, click, press
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
@@ -43,7 +43,7 @@ async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters
     assert window.pages.currentWidget() is window.panels
 
 
-async def test_each_cluster_asks_in_the_window_under_its_name(host: WindowHost, program: Program, until: Until) -> None:
+async def test_each_cluster_asks_in_the_window_under_its_name(host: WindowHost, program: Program) -> None:
     program.ask_for = host.window.questions.ask_for
     monitor = (await program.fleet.open(cluster("shop", 9))).monitor
     assert monitor is not None
@@ -55,9 +55,7 @@ async def test_each_cluster_asks_in_the_window_under_its_name(host: WindowHost, 
     assert await answer is None
 
 
-async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(
-    host: WindowHost, program: Program, until: Until
-) -> None:
+async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: WindowHost, program: Program) -> None:
     window = host.window
     for name, port in (("a", 9), ("b", 10), ("c", 11)):
         await host.connect(cluster(name, port))
@@ -89,7 +87,7 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
 
 @pytest.mark.slow
 async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_recording(
-    host: WindowHost, settings: QSettings, until: Until
+    host: WindowHost, settings: QSettings
 ) -> None:
     window = host.window
     click(window.start_page.example)
@@ -99,9 +97,7 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
 
 
 @pytest.mark.slow
-async def test_window_says_that_it_waits_for_the_past_of_the_demo(
-    host: WindowHost, program: Program, until: Until
-) -> None:
+async def test_window_says_that_it_waits_for_the_past_of_the_demo(host: WindowHost, program: Program) -> None:
     program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
     window, starting = host.window, asyncio.ensure_future(host.start_demo())
     window.show()
@@ -115,7 +111,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
 
 
 async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_names(
-    host: WindowHost, tmp_path: Path, until: Until
+    host: WindowHost, tmp_path: Path
 ) -> None:
     window, incident = host.window, write_example(tmp_path / "slow.helios")
     window.show()
@@ -152,9 +148,7 @@ async def test_cancelled_opening_is_no_error(
     assert (host.window.view.source, host.window.panels.banner.text) == (None, "")
 
 
-async def test_logs_open_at_their_worst_incident_without_graphs(
-    host: WindowHost, settings: QSettings, until: Until
-) -> None:
+async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost, settings: QSettings) -> None:
     window = host.window
     await host.open_recording(REAL / "stops.tar.xz")
     await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
@@ -172,7 +166,7 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
 
 
 @pytest.mark.slow
-async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
+async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
     await until(lambda: host.window.view.is_past_incident)
 
@@ -189,7 +183,7 @@ async def test_banner_names_the_keyring_until_it_responds(host: WindowHost, prog
 
 
 async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
-    host: WindowHost, until: Until, monkeypatch: pytest.MonkeyPatch
+    host: WindowHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     window = host.window
     with monkeypatch.context() as patch:

@@ -10,7 +10,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import latency_report
 from tests.qt.scene import FakeDemo, Story, show
-from tests.tools.gallery.stage import Stage, staged, until
+from tests.support.waiting import until
+from tests.tools.gallery.stage import Stage, staged
 from tests.tools.gallery.states import STATES
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]

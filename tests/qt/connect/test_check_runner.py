@@ -20,8 +20,8 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.qt import user
 from tests.qt.connect.checks import add_results
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
+from tests.support.waiting import until
 from tests.tools.go_gateway.gateway import RealGateway
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -59,7 +59,7 @@ class Bench:
         assert self.test.check is not None
         add_results(self.test.check, self.test.check.config.addresses[server], step, failure)
 
-    async def end(self, until: Until) -> None:
+    async def end(self) -> None:
         """Let the test end."""
         self._end.set()
         await until(lambda: not self.test.is_running)
@@ -88,15 +88,13 @@ async def bench(qapp: QApplication, host: FakeHost) -> AsyncIterator[Bench]:
     assert made.failures == []
 
 
-async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(
-    bench: Bench, until: Until
-) -> None:
+async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(bench: Bench) -> None:
     assert (bench.test.verdict.title.text(), len(bench.test.summary.steps)) == ("Not tested yet", 0)
     bench.fill()
     user.scroll_and_click(bench.test.button)
     assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Testing…", "Cancel test")
     bench.answer(0)
-    await bench.end(until)
+    await bench.end()
     bench.form.name.setText("prod")
     assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Ready to connect", "Test again")
     assert bench.host.saved_clusters.list() == ()
@@ -113,12 +111,12 @@ async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(
     assert bench.dialog.answer is not None
 
 
-async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(bench: Bench, until: Until) -> None:
+async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(bench: Bench) -> None:
     bench.fill()
     bench.form.name.setText("prod")
     bench.dialog.accept()
     bench.answer(0, CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS))
-    await bench.end(until)
+    await bench.end()
     assert bench.test.verdict.title.text() == "Login failed"
     assert bench.dialog.focusWidget() is bench.form.password
     user.scroll_and_click(bench.test.copy)
@@ -132,17 +130,17 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(benc
     assert bench.dialog.answer is not None
 
 
-async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench, until: Until) -> None:
+async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench) -> None:
     bench.fill("localhost:2379", ("", ""))
     bench.dialog.accept()
     bench.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
-    await bench.end(until)
+    await bench.end()
     assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect anyway")
     bench.dialog.accept()
     assert bench.dialog.answer is not None
 
 
-async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench, until: Until) -> None:
+async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench) -> None:
     bench.fill("https://10.0.0.1:2379", ("", ""))
     bench.dialog.accept()
     bench.answer(
@@ -150,7 +148,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Benc
         CheckStep.CLIENT_CERTIFICATE,
         Failure(Cause.TLS, "the server requires a client certificate", diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED),
     )
-    await bench.end(until)
+    await bench.end()
     assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
     user.scroll_and_click(bench.test.use_ssh)
     assert (bench.form.choice, bench.form.address.text()) == (SSH, "10.0.0.1")
@@ -168,7 +166,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Benc
     ],
 )
 async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_connect(
-    bench: Bench, until: Until, act: Callable[[Bench], None]
+    bench: Bench, act: Callable[[Bench], None]
 ) -> None:
     bench.fill()
     bench.dialog.accept()
@@ -192,9 +190,7 @@ async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QAp
     await bench.close()
 
 
-async def test_an_internal_error_ends_the_test_and_is_reported(
-    qapp: QApplication, host: FakeHost, until: Until
-) -> None:
+async def test_an_internal_error_ends_the_test_and_is_reported(qapp: QApplication, host: FakeHost) -> None:
     async def fail(_check: ClusterCheck) -> None:
         raise ValueError("a fault of ours")
 
@@ -207,7 +203,7 @@ async def test_an_internal_error_ends_the_test_and_is_reported(
 
 
 async def test_a_real_gateway_is_ready_and_shows_its_members(
-    qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+    qapp: QApplication, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.monitor.cluster_check._is_complete", lambda state: state.health.members)
     async with embedded_gateway(seed=4) as gateway:
@@ -222,7 +218,7 @@ async def test_a_real_gateway_is_ready_and_shows_its_members(
 
 
 async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
-    qapp: QApplication, host: FakeHost, until: Until
+    qapp: QApplication, host: FakeHost
 ) -> None:
     async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
         bench = Bench(host, run_check=ClusterCheck.run)

@@ -6,7 +6,7 @@ from helios_desktop.core.monitor.data_comparison import ComparisonResult
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from tests.qt import user
-from tests.qt.recordings import Until
+from tests.support.waiting import until
 
 
 class FakeMonitor:
@@ -17,7 +17,7 @@ class FakeMonitor:
         return ComparisonResult(None, {"c": "timeout"})
 
 
-async def test_data_is_compared_only_after_the_user_has_read_what_it_costs(qapp: QApplication, until: Until) -> None:
+async def test_data_is_compared_only_after_the_user_has_read_what_it_costs(qapp: QApplication) -> None:
     failures: list[BaseException] = []
     window = QWidget()
     dialog = CompareDialog(window, FakeMonitor(), Tasks(failures.append))  # type: ignore[arg-type]

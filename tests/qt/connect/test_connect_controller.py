@@ -8,14 +8,14 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 async def test_keyring_may_respond_after_the_dialog_is_closed(
-    qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+    qapp: QApplication, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_unlocked = asyncio.Event()
 

@@ -14,8 +14,8 @@ from helios_desktop.etcd.logs import _COMMANDS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
+from tests.support.waiting import until
 from tests.systems import posix_shell
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -39,23 +39,23 @@ def test_command_that_saves_a_log_overwrites_no_file(tmp_path: Path, command: st
     assert [path.read_text("utf-8") for path in tmp_path.glob("cp1.*")] == ["first\n"]
 
 
-async def shown_dialog(window: MainWindow, until: Until) -> ConnectDialog:
+async def shown_dialog(window: MainWindow) -> ConnectDialog:
     await until(lambda: any(one.isVisible() for one in window.findChildren(ConnectDialog)))
     return next(one for one in window.findChildren(ConnectDialog) if one.isVisible())
 
 
 async def test_files_are_opened_and_stay_listed_after_a_failure(
-    window: MainWindow, host: FakeHost, until: Until, tmp_path: Path
+    window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "notes.txt"]
     host.error = "notes.txt is not an etcd log."
     user.choose(window, "File", "Open log files")
-    dialog = await shown_dialog(window, until)
+    dialog = await shown_dialog(window)
     user.click(dialog.accept_button)
     assert dialog.logs.note.text() == "Add at least one file or folder."
     dialog.logs.add([*paths, paths[0]])
     user.click(dialog.accept_button)
-    dialog = await shown_dialog(window, until)
+    dialog = await shown_dialog(window)
     assert (host.recordings, dialog.logs.note.text()) == (paths, host.error)
     host.error = None
     user.click_row(dialog.logs.list, dialog.logs.list.model().index(1, 0))
@@ -64,11 +64,11 @@ async def test_files_are_opened_and_stay_listed_after_a_failure(
     await until(lambda: host.recordings == [*paths, paths[0]])
 
 
-async def test_logs_are_opened_without_a_connection_test(window: MainWindow, until: Until) -> None:
+async def test_logs_are_opened_without_a_connection_test(window: MainWindow) -> None:
     file_menu = window.menuBar().findChildren(QMenu)[0]
     assert file_menu.actions()[0].text() == "&Connect to a cluster…"
     user.choose(window, "File", "Connect to a cluster")
-    dialog = await shown_dialog(window, until)
+    dialog = await shown_dialog(window)
     for choice, button, has_test in ((LOGS, "Open", False), (ETCD, "Connect", True)):
         user.click(dialog.form.choices.buttons[choice])
         assert (dialog.accept_button.text(), dialog.test.button.isVisible()) == (button, has_test)

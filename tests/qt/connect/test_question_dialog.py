@@ -15,7 +15,7 @@ from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 from tests.qt import user
-from tests.qt.recordings import Until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -26,11 +26,10 @@ HOST_KEY = Question("cp2", "<b>ED25519</b> key fingerprint is SHA256:abc.\nConti
 class Asking:
     """A window with questions."""
 
-    def __init__(self, until: Until) -> None:
+    def __init__(self) -> None:
         self.window = QWidget()
         self.window.show()
         self._questions = Questions(self.window)
-        self._until = until
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
         """Start to ask for the cluster “shop”."""
@@ -42,14 +41,14 @@ class Asking:
 
     async def dialog(self) -> QuestionDialog:
         """Wait for the only visible question."""
-        await self._until(lambda: bool(self.shown()))
+        await until(lambda: bool(self.shown()))
         (dialog,) = self.shown()
         return dialog
 
 
 @pytest.fixture
-def asking(qapp: QApplication, until: Until) -> Iterator[Asking]:
-    made = Asking(until)
+def asking(qapp: QApplication) -> Iterator[Asking]:
+    made = Asking()
     yield made
     made.window.close()
     made.window.deleteLater()
@@ -89,7 +88,7 @@ async def test_a_withdrawn_question_makes_room_for_the_next(asking: Asking) -> N
     assert await waiting is None
 
 
-async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking, until: Until) -> None:
+async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking) -> None:
     below = ModalDialog("Connect", asking.window)
     below.finished.connect(below.deleteLater)
     below.open()

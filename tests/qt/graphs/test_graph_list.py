@@ -13,8 +13,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import place
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -159,7 +159,7 @@ async def test_term_and_messages_are_not_listed(window: MainWindow) -> None:
     assert [one.title for one in window.panels.graph_list.graphs.rows][-2:] == ["More graphs", "Lag"]
 
 
-async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: Story, until: Until) -> None:
+async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: Story) -> None:
     timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
     for number in range(30):
         report(live, 1)

@@ -4,7 +4,6 @@ import dataclasses
 import errno
 import subprocess
 import sys
-from collections.abc import Callable
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -40,8 +39,9 @@ from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
 from tests.qt.real_cluster import RealCluster
-from tests.qt.recordings import Until, begin, go_on, written
+from tests.qt.recordings import begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, show, view_of
+from tests.support.waiting import until
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
@@ -170,9 +170,7 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
 
 
-async def test_lanes_and_graphs_show_earlier_sessions(
-    panel: GraphsPanel, view: ViewContext, recorded: Story, until: Until
-) -> None:
+async def test_lanes_and_graphs_show_earlier_sessions(panel: GraphsPanel, view: ViewContext, recorded: Story) -> None:
     show(view, recorded.monitor)
     # The first session ended a minute before this one began.
     await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
@@ -352,9 +350,7 @@ def test_lines_are_drawn_after_the_first_paint(
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
-async def test_all_states_can_be_drawn(
-    panel: GraphsPanel, view: ViewContext, recorded: Story, until: Callable[..., object], theme: object
-) -> None:
+async def test_all_states_can_be_drawn(panel: GraphsPanel, view: ViewContext, recorded: Story, theme: object) -> None:
     view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
     show(view, recorded.monitor)
     panel.range.follow(0)
@@ -388,9 +384,9 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: St
 
 @pytest.mark.slow
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
-    view: ViewContext, recorded: Story, until: Until
+    view: ViewContext, recorded: Story
 ) -> None:
-    path, begun_ns = await written(recorded, until), recorded.now_ns
+    path, begun_ns = await written(recorded), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
     loader = SampleLoader(lambda: None)
@@ -399,7 +395,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     loader.known(view, recorded.monitor, scale)
     await until(lambda: bool(loader.periods) and not loader.is_loading)
     go_on(recorded, 50, leader="node2", term=5)
-    await written(recorded, until)
+    await written(recorded)
     replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
     show(view, replay)
     await until(lambda: loader.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
@@ -409,7 +405,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
 
 @pytest.mark.slow
 async def test_live_graphs_have_all_samples_of_yesterday(
-    panel: GraphsPanel, actions: GraphActions, tmp_path: Path, until: Until
+    panel: GraphsPanel, actions: GraphActions, tmp_path: Path
 ) -> None:
     yesterday = await begin(tmp_path / "journal")
     yesterday.go_live()
@@ -419,7 +415,7 @@ async def test_live_graphs_have_all_samples_of_yesterday(
     today = await begin(tmp_path / "journal", START_S + 86_400)
     today.go_live()
     run(today, 10)
-    await written(today, until)
+    await written(today)
     show(panel.view, today.monitor)
     absences: set[str] = set()
     panel.updated.connect(lambda: absences.add(panel.graphs[0].absence))
@@ -441,7 +437,7 @@ async def test_live_graphs_have_all_samples_of_yesterday(
 
 
 async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_first(
-    view: ViewContext, tmp_path: Path, until: Until
+    view: ViewContext, tmp_path: Path
 ) -> None:
     story = await begin(tmp_path / "new.journal")
     show(view, story.monitor)
@@ -453,7 +449,7 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     assert loader.first_ns is None
     story.go_live()
     run(story, 20)
-    await written(story, until)
+    await written(story)
 
     def is_known() -> bool:
         loader.known(view, story.monitor, scale)

@@ -16,9 +16,10 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
-from tests.qt.recordings import Until, events_of
+from tests.qt.recordings import events_of
 from tests.qt.scene import Story, show, strict_tasks, view_of
 from tests.qt.simulated import SimulatedStory
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -69,14 +70,14 @@ async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> No
     assert f"; {made.leader} took over" in page.title
 
 
-async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story, until: Until) -> None:
+async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story) -> None:
     page.show_event(numbers_of(recorded, "leader_lost")[0])
     await until(lambda: "Loading…" not in text_of(page))
     assert page.title.startswith("node1 lost leadership")
     assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
 
 
-async def test_related_event_is_one_click_away(page: EventDetails, recorded: Story, until: Until) -> None:
+async def test_related_event_is_one_click_away(page: EventDetails, recorded: Story) -> None:
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     page.show_event(lost)
     await until(lambda: "Loading…" not in text_of(page))
@@ -87,16 +88,14 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
 
 
 @pytest.mark.slow
-async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story, until: Until) -> None:
+async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story) -> None:
     recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
     page.show_event(recorded.monitor.log.end - 1)
     await until(lambda: "Loading…" not in text_of(page))
     assert "Related events" in text_of(page)
 
 
-async def test_raw_message_is_shown_and_another_one_opens_instead(
-    page: EventDetails, recorded: Story, until: Until
-) -> None:
+async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDetails, recorded: Story) -> None:
     page.show_event(numbers_of(recorded, "leader_change")[-1])
     await until(lambda: "Loading…" not in text_of(page))
     assert '"term": 5' in text_of(page)
@@ -105,7 +104,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(
     assert "Inferred from" in text_of(page)
 
 
-async def test_replay_reads_later_events_from_the_file(recorded: Story, until: Until) -> None:
+async def test_replay_reads_later_events_from_the_file(recorded: Story) -> None:
     (lost,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
     replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)

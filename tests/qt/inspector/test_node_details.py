@@ -18,8 +18,8 @@ from helios_desktop.qt.inspector.node_details import NodeDetails
 from tests.etcd.live.captures import START_NS, observations
 from tests.qt import user
 from tests.qt.real_cluster import RealCluster
-from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks, view_of
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -132,9 +132,7 @@ def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot,
     assert '"status_update"' not in page.text.plain_text
 
 
-async def test_connection_test_lists_its_steps(
-    qtbot: QtBot, live: Story, until: Until, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_connection_test_lists_its_steps(qtbot: QtBot, live: Story, monkeypatch: pytest.MonkeyPatch) -> None:
     async def check(_config: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
         yield CheckResult(address.name, CheckStep.ADDRESS, Outcome.OK, 0.1, "Found.")
         yield CheckResult(address.name, CheckStep.LOGIN, Outcome.FAILED, 0.1, "Refused.", "Start it.")

@@ -23,8 +23,8 @@ from helios_desktop.qt.playback.history_bar import MAX_GRAPH_RANGES, HistoryBar
 from helios_desktop.qt.playback.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from tests.qt.recordings import Until
 from tests.qt.scene import Story, show
+from tests.support.waiting import until
 
 FIRST = 1_700_000_000 * NS
 MINUTE = 60 * NS
@@ -62,7 +62,7 @@ def test_moving_stops_at_the_ends(minutes: int) -> None:
 
 
 @pytest.fixture
-async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterator[HistoryBar]:
+async def bar(qapp: QApplication, recorded: Story) -> AsyncIterator[HistoryBar]:
     """Give the history of a cluster that is being recorded."""
     view = ViewContext(DARK, TimeStyle.UTC)
     made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns), tuple)
@@ -117,7 +117,7 @@ async def test_visible_range_includes_a_short_selection_long_ago(bar: HistoryBar
     assert bar.shown_range[0] < selected[0] < bar.shown_range[1] == recorded.now_ns
 
 
-async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story, until: Until) -> None:
+async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story) -> None:
     before = bar.scale
     recorded.now_s += 1
     bar.refresh()
@@ -127,7 +127,7 @@ async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story, u
 
 
 async def test_overview_is_reloaded_when_the_visible_range_grows(
-    bar: HistoryBar, recorded: Story, until: Until, monkeypatch: pytest.MonkeyPatch
+    bar: HistoryBar, recorded: Story, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(bar, "_graph_range", lambda: (recorded.now_ns - MINUTE, recorded.now_ns))
     bar.refresh()

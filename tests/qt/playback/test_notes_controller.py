@@ -15,10 +15,11 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until, events_of, journal
+from tests.qt.recordings import events_of, journal
 from tests.qt.scene import NS, FakeHost, Story, show
 from tests.qt.user import click, click_row, press
 from tests.qt.window.steps import click_event
+from tests.support.waiting import until
 
 pytestmark = [
     pytest.mark.slow,
@@ -55,7 +56,7 @@ def journal_of(story: Story) -> Path:
     return story.monitor.recording_path
 
 
-async def asked(window: MainWindow, until: Until) -> NoteDialog:
+async def asked(window: MainWindow) -> NoteDialog:
     """Wait for the dialog."""
     found: list[NoteDialog] = []
 
@@ -67,29 +68,29 @@ async def asked(window: MainWindow, until: Until) -> NoteDialog:
     return found[0]
 
 
-async def noted(window: MainWindow, text: str, until: Until) -> None:
+async def noted(window: MainWindow, text: str) -> None:
     """Press B, and save the bookmark with this text."""
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
     press(window, "Ctrl+B")
-    dialog = await asked(window, until)
+    dialog = await asked(window)
     dialog.edit.setPlainText(text)
     QTest.keyClick(dialog.edit, Qt.Key.Key_Return)
     await until(lambda: not dialog.isVisible())
 
 
-async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, story: Story, until: Until) -> None:
-    await noted(window, "", until)
+async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, story: Story) -> None:
+    await noted(window, "")
     await until(lambda: len(notes_in(journal_of(story))) == 1)
     (note,) = notes_in(journal_of(story))
     assert (note.at_ns, note.until_ns, note.event, note.text) == (story.now_ns, None, None, "")
 
 
-async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story, until: Until) -> None:
+async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
-    await click_event(window, number, until)
+    await click_event(window, number)
     press(window, "Ctrl+B")
-    dialog = await asked(window, until)
+    dialog = await asked(window)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
     click(dialog.save)
@@ -99,16 +100,14 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, st
 
 
 @pytest.mark.slow
-async def test_b_bookmarks_the_selected_range_of_the_history_bar(
-    window: MainWindow, story: Story, until: Until
-) -> None:
+async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWindow, story: Story) -> None:
     strip = window.panels.history_bar
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
     chosen = strip.selected_range
     assert chosen is not None
-    await noted(window, "all of it", until)
+    await noted(window, "all of it")
     await until(lambda: len(notes_in(journal_of(story))) == 1)
     (note,) = notes_in(journal_of(story))
     assert ((note.at_ns, note.until_ns), note.event) == (chosen, None)
@@ -116,32 +115,32 @@ async def test_b_bookmarks_the_selected_range_of_the_history_bar(
 
 @pytest.mark.slow
 async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
-    window: MainWindow, story: Story, tmp_path: Path, until: Until
+    window: MainWindow, story: Story, tmp_path: Path
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
     replay = await open_replay(tmp_path / "other.journal", other.monitor.config)
     window.view.navigator.open_file(replay)
-    await noted(window, "in the recording", until)
+    await noted(window, "in the recording")
     await until(lambda: len(notes_in(tmp_path / "other.journal")) == 1)
     assert notes_in(tmp_path / "other.journal")[0].at_ns == replay.now_ns()
     assert notes_in(journal_of(story)) == []
 
 
-async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until: Until) -> None:
+async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story) -> None:
     press(window, "Ctrl+B")
-    dialog = await asked(window, until)
+    dialog = await asked(window)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
-    await noted(window, "second", until)
+    await noted(window, "second")
     await until(lambda: len(notes_in(journal_of(story))) == 1)
 
 
 @pytest.mark.slow
-async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story, until: Until) -> None:
+async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
-    await click_event(window, number, until)
-    await noted(window, "lost", until)
+    await click_event(window, number)
+    await noted(window, "lost")
     window.playback_controller.notes_controller.show_list()
     notes = window.playback_controller.notes_controller.list
     await until(lambda: len(notes.model.rows) == 1)
@@ -149,7 +148,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
     click_row(notes.table, notes.model.index(0, 0))
     click(notes.edit)
-    dialog = await asked(window, until)
+    dialog = await asked(window)
     assert dialog.text == "lost"
     dialog.edit.setPlainText("lost for good")
     dialog.accept()
@@ -166,8 +165,8 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
 
 
 @pytest.mark.slow
-async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story, until: Until) -> None:
-    await noted(window, "here", until)
+async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story) -> None:
+    await noted(window, "here")
     strip = window.panels.history_bar
     story.now_s += 30  # as long as it is the present, the handle stands before it
     story.tick()
@@ -180,23 +179,23 @@ async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindo
     await until(is_marked)
 
 
-async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow, until: Until) -> None:
-    await noted(window, "the lease expired", until)
+async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow) -> None:
+    await noted(window, "the lease expired")
     charts = window.panels.charts
     await until(lambda: [note.text for note in charts.notes] == ["the lease expired"])
     show(window.view, Story().monitor)
     assert not charts.notes
 
 
-async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
+async def test_bookmarks_need_a_recording(window: MainWindow) -> None:
     show(window.view, Story().monitor)
     press(window, "Ctrl+B")
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
 
 
-async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, until: Until) -> None:
-    await noted(window, "the lease expired", until)
+async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -> None:
+    await noted(window, "the lease expired")
     notes, history = window.playback_controller.notes_controller.list.model, window.panels.history_bar
     window.playback_controller.notes_controller.show_list()
     await until(lambda: bool(notes.rows and history.overview))
@@ -206,7 +205,7 @@ async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, u
 
 @pytest.mark.slow
 async def test_text_is_kept_if_a_note_cannot_be_written(
-    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
@@ -216,8 +215,8 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
         raise RecordingError(f"The note was not kept in {path}.")
 
     monkeypatch.setattr("helios_desktop.qt.playback.notes_controller.add_note", refuse)
-    await noted(window, "the lease expired", until)
-    again = await asked(window, until)
+    await noted(window, "the lease expired")
+    again = await asked(window)
     assert again.text == "the lease expired"
     assert any("The note was not kept" in label.text() for label in again.findChildren(QLabel))
     monkeypatch.undo()

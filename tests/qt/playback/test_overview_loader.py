@@ -7,7 +7,8 @@ import pytest
 from PySide6.QtCore import QCoreApplication, QObject
 
 from helios_desktop.qt.playback.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
-from tests.qt.recordings import Until, begin, go_on
+from tests.qt.recordings import begin, go_on
+from tests.support.waiting import until
 from tests.systems import removes_open_file
 
 BEFORE_S, AFTER_S = 40, 10
@@ -15,7 +16,7 @@ BEFORE_S, AFTER_S = 40, 10
 
 @pytest.mark.usefixtures("qapp")
 @removes_open_file
-async def test_replaced_file_is_opened_again(tmp_path: Path, until: Until) -> None:
+async def test_replaced_file_is_opened_again(tmp_path: Path) -> None:
     path, parent = tmp_path / "a.journal", QObject()
     seen: list[OverviewResult] = []
     loader = OverviewLoader(parent)

@@ -23,9 +23,9 @@ from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_opti
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
 from tests.qt.scene import NS, FakeHost, Story, show
 from tests.qt.user import answer, choose_action, click, press
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -58,7 +58,7 @@ def dialog_of(window: MainWindow) -> SaveDialog:
 
 @pytest.mark.slow
 async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
-    window: MainWindow, settings: QSettings, story: Story, tmp_path: Path, until: Until
+    window: MainWindow, settings: QSettings, story: Story, tmp_path: Path
 ) -> None:
     press(window, "Ctrl+S")
     dialog = dialog_of(window)
@@ -77,7 +77,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
 
 
 @pytest.mark.slow
-async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
+async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path) -> None:
     strip = window.panels.history_bar
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
@@ -98,7 +98,7 @@ async def test_selected_range_is_the_default(window: MainWindow, story: Story, t
 
 
 @pytest.mark.slow
-async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
+async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path) -> None:
     choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "report.html"))
@@ -112,7 +112,7 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: U
 
 @pytest.mark.slow
 async def test_cancel_stops_saving_and_leaves_no_file(
-    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
 
     def slow_save(*_args: object, is_cancelled: Callable[[], bool], **_more: object) -> None:
@@ -138,7 +138,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
 
 @pytest.mark.slow
 async def test_a_window_that_closes_ends_its_export_first(
-    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ended: list[Path] = []
 
@@ -162,7 +162,7 @@ async def test_a_window_that_closes_ends_its_export_first(
 
 
 @pytest.mark.slow
-async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, until: Until) -> None:
+async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story) -> None:
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     dialog.path.setText(str(story.monitor.recording_path))
@@ -203,7 +203,7 @@ def test_time_ranges_show_their_end() -> None:
 
 @pytest.mark.slow
 async def test_report_is_about_the_shown_incident_and_can_be_opened(
-    window: MainWindow, story: Story, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, story: Story, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
@@ -230,7 +230,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
 
 @pytest.mark.slow
 async def test_report_shows_its_progress_and_can_be_cancelled(
-    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
     choose_action(window.commands["recording.report"])
@@ -246,7 +246,7 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
 
 @pytest.mark.slow
 async def test_dialog_that_writes_does_not_cancel_a_logout(
-    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
     choose_action(window.commands["recording.report"])

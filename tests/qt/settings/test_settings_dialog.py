@@ -21,7 +21,7 @@ from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
 from tests.qt import user
-from tests.qt.recordings import Until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 THEME, DAYS = ("window", "theme"), ("recording", "keep_days")
@@ -99,7 +99,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
 
 
 async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
-    qapp: QApplication, dialog: SettingsDialog, live: LiveSettings, until: Until
+    qapp: QApplication, dialog: SettingsDialog, live: LiveSettings
 ) -> None:
     live.watch(live.file.path.with_name("profiles.toml"))
     live.file.path.write_text('[window]\ntheme = "dark"\n', "utf-8")
@@ -208,7 +208,7 @@ def test_a_table_gets_names_with_a_value_each() -> None:
     assert chosen[-1] == {}
 
 
-async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: LiveSettings, until: Until) -> None:
+async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: LiveSettings) -> None:
     failures: list[BaseException] = []
     test = AlertTest(live, Tasks(failures.append))
     dialog = SettingsDialog(live, footers={("alerts", "command"): test})

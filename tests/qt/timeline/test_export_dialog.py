@@ -36,8 +36,8 @@ from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.core.timeline.test_timeline import played
 from tests.qt import user
-from tests.qt.recordings import Until
 from tests.qt.scene import show, strict_tasks
+from tests.support.waiting import until
 from tests.systems import posix_files
 
 MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
@@ -95,14 +95,14 @@ async def settled() -> None:
         await asyncio.wait(others)
 
 
-async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     assert dialog.scopes[0].isChecked()
     await until(lambda: [label.text() for label in dialog.counts] == ["2 rows", "5 rows"])
     await settled()
 
 
-async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
     head, first, _second = preview_of(dialog).splitlines()
@@ -132,7 +132,7 @@ async def test_file_has_the_name_of_the_cluster_and_the_ending_of_the_format(qtb
     await settled()
 
 
-async def test_events_are_copied(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+async def test_events_are_copied(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     await until(dialog.copy.isEnabled)
     user.click(dialog.copy)
@@ -142,7 +142,7 @@ async def test_events_are_copied(qtbot: QtBot, monitor: Monitor, until: Until) -
 
 
 async def test_export_writes_the_selected_events_and_reports_their_number(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path, until: Until
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
     user.click(dialog.formats.buttons[Format.EVENTS])
@@ -169,7 +169,7 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 6
 
 
-async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
+async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
     user.click(dialog.formats.buttons[Format.EVENTS])
     await until(lambda: dialog.counts[0].text() == "2 rows")
@@ -266,9 +266,7 @@ async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: M
     assert values.count() > 2
 
 
-async def test_with_nothing_to_export_the_button_is_off_and_says_why(
-    qtbot: QtBot, monitor: Monitor, until: Until
-) -> None:
+async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
     assert not dialog.write.isEnabled()

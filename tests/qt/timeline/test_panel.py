@@ -22,9 +22,10 @@ from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import fitted
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.recordings import Until, elect, go_on, written
+from tests.qt.recordings import elect, go_on, written
 from tests.qt.scene import NS, FakeHost, Story, show
 from tests.qt.window.steps import loaded
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -32,8 +33,8 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 class Desk:
     """A window, and what a user does with its timeline."""
 
-    def __init__(self, window: MainWindow, story: Story, until: Until) -> None:
-        self.window, self.story, self.until = window, story, until
+    def __init__(self, window: MainWindow, story: Story) -> None:
+        self.window, self.story = window, story
         self.panel = window.panels.timeline
         self.header, self.rows = self.panel.header, self.panel.rows
 
@@ -44,7 +45,7 @@ class Desk:
 
     async def settle(self) -> None:
         """Wait for the rows."""
-        await loaded(self.window, self.until)
+        await loaded(self.window)
 
     async def errors(self, texts: Iterable[str], node: str = "node2") -> None:
         """Let a node report errors."""
@@ -70,16 +71,14 @@ def faults(numbers: Iterable[int]) -> list[str]:
 
 
 @pytest.fixture
-async def desk(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
-) -> AsyncIterator[Desk]:
+async def desk(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[Desk]:
     """Give a window that shows a healthy cluster, which is not recorded."""
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.resize(1_280, 800)
     window.show()
     show(window.view, live.monitor)
     await until(window.panels.timeline.isVisible)
-    made = Desk(window, live, until)
+    made = Desk(window, live)
     await made.settle()
     yield made
     window.close()
@@ -102,7 +101,7 @@ async def test_chip_lists_as_many_rows_as_it_counts(past: Desk) -> None:
     for kind in CHIP_KINDS:
         await past.chip(kind)
         chip = past.header.chips.buttons[kind]
-        await past.until(lambda: "…" not in past.header.chips.buttons[RowKind.PERIODIC].text())
+        await until(lambda: "…" not in past.header.chips.buttons[RowKind.PERIODIC].text())
         counts[kind] = len(past.panel.page.rows)
         assert chip.text() == f"{kind.capitalize()} {counts[kind]}"
         assert all(row.kind is kind for row in past.panel.page.rows)
@@ -151,11 +150,11 @@ async def test_days_have_headings_that_the_arrows_skip(desk: Desk) -> None:
 
 
 @pytest.mark.slow
-async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: Desk, until: Until) -> None:
+async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: Desk) -> None:
     monitor, first_ns = past.story.monitor, past.story.monitor.now_ns()
     past.story.now_s += 2 * 3_600
     await past.errors(["the next day"])
-    await written(past.story, until)
+    await written(past.story)
     assert monitor.recording_path is not None
     past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config, first_ns))
     await past.settle()
@@ -190,14 +189,14 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) 
         assert past.rows.current is not None
         assert past.rows.current.key == row.key
         # mypy cannot infer the type of a lambda with a default.
-        await past.until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
+        await until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
     assert any(row.incident for row in rows)
 
 
 @pytest.mark.slow
 async def test_previous_incident_is_opened_and_its_row_selected(past: Desk) -> None:
     user.press(past.window, "Ctrl+Shift+G")
-    await past.until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
+    await until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
     assert past.window.panels.side.is_open("why")
 
 
@@ -207,11 +206,11 @@ async def test_bookmark_is_a_row_at_the_selected_time(past: Desk) -> None:
     selected = past.rows.current
     assert selected is not None
     user.press(past.window, "Ctrl+B")
-    await past.until(lambda: bool(past.window.findChildren(NoteDialog)))
+    await until(lambda: bool(past.window.findChildren(NoteDialog)))
     dialog = past.window.findChildren(NoteDialog)[0]
     QTest.keyClicks(dialog.edit, "switch replaced")
     user.click(dialog.save)
-    await past.until(lambda: "switch replaced" in past.texts)
+    await until(lambda: "switch replaced" in past.texts)
     assert [row.at_ns for row in past.panel.page.rows if row.note] == [selected.at_ns]
 
 
@@ -232,7 +231,7 @@ async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(desk:
     await desk.errors(faults(range(3 * STEP)))
     user.click(desk.header.search_button)
     user.fill(desk.header.search, "type:error fault")
-    await desk.until(lambda: desk.header.message.accessibleName() == f"{3 * STEP} matches")
+    await until(lambda: desk.header.message.accessibleName() == f"{3 * STEP} matches")
     assert len(desk.texts) == STEP
     bar = desk.rows.verticalScrollBar()
     bar.setValue(bar.maximum())
@@ -264,7 +263,7 @@ async def test_only_a_range_that_the_user_chose_limits_the_rows(desk: Desk) -> N
     await desk.settle()
     assert ([text.split()[-1] for text in desk.texts], chip.text()) == (["new"], "Errors 1")
     desk.window.panels.charts.range.select(old_s - 5, old_s + 5)
-    await desk.until(lambda: [text.split()[-1] for text in desk.texts] == ["old"])
+    await until(lambda: [text.split()[-1] for text in desk.texts] == ["old"])
     assert desk.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
 
 
@@ -285,7 +284,7 @@ async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_wai
     viewport, at = desk.rows.viewport(), QPointF(200, 40)
     viewport.grab()
     seen, pressed_ms = desk.rows.indexAt(at.toPoint()).data(), time.monotonic_ns() // 1_000_000
-    await desk.until(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
+    await until(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
     await desk.errors(faults(range(10, 13)))
     viewport.grab()
     press = QMouseEvent(
@@ -319,7 +318,7 @@ async def test_mistakes_in_the_filter_are_explained(desk: Desk) -> None:
     for text, reason in (("/x(/", "not a valid"), ("severity:loud", "Unknown severity"), ("/(a|aa)+$/", "too long")):
         user.fill(desk.header.search, text)
         # mypy cannot infer the type of a lambda with a default.
-        await desk.until(lambda reason=reason: reason in desk.header.message.accessibleName())  # type: ignore[misc]
+        await until(lambda reason=reason: reason in desk.header.message.accessibleName())  # type: ignore[misc]
     desk.header.choose(EventFilter(text="absent"))
     await desk.settle()
     assert desk.rows.accessibleDescription() == "No rows match."
@@ -339,7 +338,7 @@ async def test_keys_and_values_of_the_filter_are_completed(desk: Desk) -> None:
 async def test_export_key_works_in_the_filter(desk: Desk) -> None:
     user.press(desk.window, "Ctrl+F")
     user.press(desk.window, "Ctrl+E")
-    await desk.until(lambda: bool(desk.window.findChildren(ExportDialog)))
+    await until(lambda: bool(desk.window.findChildren(ExportDialog)))
     desk.window.findChildren(ExportDialog)[0].close()
 
 
@@ -349,7 +348,7 @@ async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path
     assert path is not None
     await asyncio.to_thread(path.rename, tmp_path / "moved")
     past.panel.reload()
-    await past.until(lambda: past.header.message.accessibleName().startswith("Cannot read older events: "))
+    await until(lambda: past.header.message.accessibleName().startswith("Cannot read older events: "))
     await past.errors(["disk full"])
     assert "disk full" in past.texts[0]
 

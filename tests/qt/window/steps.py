@@ -4,22 +4,22 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
 from tests.qt.user import choose, click, click_row
+from tests.support.waiting import until
 
 
-async def loaded(window: MainWindow, until: Until) -> None:
+async def loaded(window: MainWindow) -> None:
     """Wait until the timeline has all that has happened."""
     await until(lambda: not window.panels.timeline.is_loading)
     window.pacer.refresh()
     await until(lambda: not window.panels.timeline.is_loading)
 
 
-async def click_event(window: MainWindow, number: int, until: Until) -> None:
+async def click_event(window: MainWindow, number: int) -> None:
     """List all rows except periodic messages, and click that of an event."""
     timeline = window.panels.timeline
     timeline.header.chips.choose(*set(RowKind) - {RowKind.PERIODIC})
-    await loaded(window, until)
+    await loaded(window)
     while True:
         lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
         line = next(line for line in lines if number in [row.event for row in line.folded or (line.row,)])

@@ -9,9 +9,9 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, Story, show, strict_tasks, view_of
 from tests.qt.user import click
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ async def panel(view: ViewContext, live: Story, demo: FakeDemo) -> AsyncIterator
 
 
 async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
-    panel: DemoPanel, demo: FakeDemo, live: Story, until: Until
+    panel: DemoPanel, demo: FakeDemo, live: Story
 ) -> None:
     click(panel.nodes["node3"])
     button = panel.buttons["partition"]
@@ -47,7 +47,7 @@ async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
     assert not button.is_on
 
 
-async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
+async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo: FakeDemo) -> None:
     for name in ("slow", "partition", "stop"):
         click(panel.buttons[name])
         await until(lambda name=name: panel.buttons[name].is_on)  # type: ignore[misc]  # a lambda with a default
@@ -64,7 +64,7 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
 
 
 async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
-    panel: DemoPanel, demo: FakeDemo, live: Story, until: Until
+    panel: DemoPanel, demo: FakeDemo, live: Story
 ) -> None:
     click(panel.buttons["slow"])
     await until(lambda: panel.buttons["slow"].is_on)
@@ -74,7 +74,7 @@ async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
     assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]
 
 
-async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
+async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo) -> None:
     for number, name in enumerate(("transfer", "snapshot", "remove", "add"), 1):
         click(panel.buttons[name])
         await until(lambda number=number: len(demo.faults) == number)  # type: ignore[misc]  # a lambda with a default
@@ -86,7 +86,7 @@ async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: U
     ]
 
 
-async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
+async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel, demo: FakeDemo) -> None:
     demo.error = "The demo server rejected the fault: node: is the last voter"
     click(panel.buttons["speed"])
     await until(lambda: panel.error.text() == demo.error)
@@ -97,7 +97,7 @@ async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel
 
 
 async def test_faults_of_this_demo_are_remembered(
-    panel: DemoPanel, view: ViewContext, live: Story, demo: FakeDemo, until: Until
+    panel: DemoPanel, view: ViewContext, live: Story, demo: FakeDemo
 ) -> None:
     click(panel.buttons["speed"])
     click(panel.buttons["slow"])

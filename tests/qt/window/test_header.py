@@ -25,7 +25,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
-from tests.qt.recordings import Until, begin, written
+from tests.qt.recordings import begin, written
 from tests.qt.scene import SpyMonitor, Story, show
 from tests.qt.simulated import SimulatedStory
 from tests.qt.user import click
@@ -178,12 +178,12 @@ class PaintedRegion(QObject):
 
 
 async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
-    header: Header, view: ViewContext, tmp_path: Path, until: Until
+    header: Header, view: ViewContext, tmp_path: Path
 ) -> None:
     story = await begin(tmp_path / "calm.journal")
     story.go_live()
     go_on(story, 40)
-    replay = await open_replay(await written(story, until), story.monitor.config, story.now_ns - 5 * NS)
+    replay = await open_replay(await written(story), story.monitor.config, story.now_ns - 5 * NS)
     show(view, story.monitor)
     header.refresh()
     QApplication.processEvents()

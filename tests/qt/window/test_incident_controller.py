@@ -15,10 +15,11 @@ from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
-from tests.qt.recordings import Until, open_recorder, written
+from tests.qt.recordings import open_recorder, written
 from tests.qt.scene import NS, START_S, FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 from tests.qt.user import choose_action, click, press
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
@@ -54,28 +55,26 @@ async def heal(made: SimulatedStory, seconds: int = 70) -> None:
     assert not made.story.monitor.state.open_incidents
 
 
-async def visit(window: MainWindow, incident: Incident, until: Until) -> None:
+async def visit(window: MainWindow, incident: Incident) -> None:
     window.view.navigator.open_incident(incident)
     await until(lambda: window.view.is_past_incident and window.view.is_replay)
     window.pacer.refresh()
 
 
 @pytest.fixture
-async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedStory:
+async def past(window: MainWindow, tmp_path: Path) -> SimulatedStory:
     """Show a partition that is over. The request has its first version, as an alert does."""
     made, incident = await cut_off(tmp_path / "demo.journal")
     await heal(made)
-    await written(made.story, until)
+    await written(made.story)
     show(window.view, made.story.monitor)
     window.panels.charts.show_graphs(["lag"])
-    await visit(window, incident, until)
+    await visit(window, incident)
     return made
 
 
 @pytest.mark.slow
-async def test_past_incident_replaces_band_and_tiles_until_escape(
-    window: MainWindow, past: SimulatedStory, until: Until
-) -> None:
+async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWindow, past: SimulatedStory) -> None:
     panels, story = window.panels, window.view.description
     assert story is not None
     header, since_ns, until_ns = panels.header, *story.span_ns
@@ -119,7 +118,7 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
-async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
+async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow) -> None:
     incident, bar = window.view.incident, window.panels.history_bar
     assert incident is not None
     await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents()))
@@ -162,9 +161,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
 
 
 @pytest.mark.slow
-async def test_incident_of_an_earlier_run_is_read_from_the_recording(
-    window: MainWindow, tmp_path: Path, until: Until
-) -> None:
+async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: MainWindow, tmp_path: Path) -> None:
     path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
     await made.fault(Heal())
@@ -172,9 +169,9 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     await made.story.monitor.close_recording()
     later = Story(start_s=later_s, appender=await open_recorder(path, later_s))
     later.go_live()
-    await written(later, until)
+    await written(later)
     show(window.view, later.monitor)
-    await visit(window, incident, until)
+    await visit(window, incident)
     assert window.panels.header.time.text() == "Past incident, 6 hours ago"
     assert "was partitioned" in window.panels.title.title.text()
     # Its range reaches into the time without a recording, in which no member may be drawn as leader.
@@ -184,14 +181,14 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
 
 @pytest.mark.slow
 async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
-    window: MainWindow, tmp_path: Path, until: Until, live: Story
+    window: MainWindow, tmp_path: Path, live: Story
 ) -> None:
     made, incident = await cut_off(tmp_path / "other.journal")
     await made.story.monitor.close_recording()
     show(window.view, live.monitor)
     replay = await open_replay(tmp_path / "other.journal", made.story.monitor.config)
     window.view.navigator.open_file(replay)
-    await visit(window, incident, until)
+    await visit(window, incident)
     header, story = window.panels.header, window.view.description
     assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
     assert header.pause.text() == "Close recording", "the live cluster is another one"
@@ -213,9 +210,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 
 
 @pytest.mark.slow
-async def test_new_incident_is_listed_while_a_past_one_is_shown(
-    window: MainWindow, past: SimulatedStory, until: Until
-) -> None:
+async def test_new_incident_is_listed_while_a_past_one_is_shown(window: MainWindow, past: SimulatedStory) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
     await past.fault(Stop(past.leader))

@@ -21,8 +21,8 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
+from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
 from tests.tools.gallery.states import NINE, STATES, State
@@ -94,7 +94,7 @@ async def test_node10_comes_after_node9(qapp: QApplication) -> None:
 
 
 async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot, until: Until
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     qtbot.addWidget(window)

@@ -33,10 +33,10 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.graphs.driver import stack
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, fill, press
 from tests.qt.window.steps import click_event, loaded, manage
+from tests.support.waiting import until
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
@@ -55,7 +55,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
 
 
 @pytest.fixture
-async def watching(window: MainWindow, live: Story, until: Until) -> MainWindow:
+async def watching(window: MainWindow, live: Story) -> MainWindow:
     """Give a window that watches a cluster that is well."""
     show(window.view, live.monitor)
     await until(lambda: len(window.panels.nodes.tiles) == 3)
@@ -75,7 +75,7 @@ def report_saved_clusters(host: FakeHost) -> None:
 # Choices
 
 
-async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host: FakeHost) -> None:
     assert window.pages.currentWidget() is window.start_page
     assert window.windowTitle() == "Helios"
     click(window.start_page.demo)
@@ -83,7 +83,7 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
 
 
 async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
-    window: MainWindow, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(ClusterCheck, "run", pass_all)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
@@ -112,7 +112,7 @@ async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow,
 
 
 async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
-    window: MainWindow, host: FakeHost, until: Until
+    window: MainWindow, host: FakeHost
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     report_saved_clusters(host)
@@ -123,7 +123,7 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     assert window.focusWidget() is chosen is window.start_page.saved_clusters[0]
 
 
-async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
     report_saved_clusters(host)
@@ -132,7 +132,7 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
     assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
 
 
-async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     report_saved_clusters(host)
@@ -158,7 +158,7 @@ async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWi
     assert window.start_page.demo.isEnabled()
 
 
-async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow, until: Until) -> None:
+async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow) -> None:
     click(window.start_page.connect_)
     await until(lambda: open_dialog(window) is not None)
     assert not window.start_page.demo.isEnabled()
@@ -168,9 +168,7 @@ async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: Main
     await until(window.start_page.demo.isEnabled)
 
 
-async def test_a_link_fills_in_the_address_and_does_not_connect(
-    window: MainWindow, host: FakeHost, until: Until
-) -> None:
+async def test_a_link_fills_in_the_address_and_does_not_connect(window: MainWindow, host: FakeHost) -> None:
     window.follow_link("helios://gw1.example:8443")
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
@@ -191,7 +189,7 @@ async def test_invalid_link_is_reported_in_the_banner(window: MainWindow) -> Non
     assert "s3cret" not in window.panels.banner.text
 
 
-async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, host: FakeHost) -> None:
     host.error = "The demo cannot start: no free port."
     click(window.start_page.demo)
     await until(window.panels.banner.isVisible)
@@ -199,7 +197,7 @@ async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, ho
 
 
 async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_in(
-    watching: MainWindow, live: Story, host: FakeHost, until: Until
+    watching: MainWindow, live: Story, host: FakeHost
 ) -> None:
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
@@ -213,7 +211,7 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 
 
 @pytest.mark.slow
-async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost) -> None:
     story = follower()
     story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
     window.view.navigator.show(host.open(story))
@@ -232,14 +230,14 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
 # Watching
 
 
-async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: Story, until: Until) -> None:
+async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: Story) -> None:
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
     live.status("node3", leader="node2", term=5)
     await until(lambda: watching.panels.nodes.tiles["node2"].tile.state == "Leader")
 
 
-async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: Story, until: Until) -> None:
+async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: Story) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 5)
     live.now_s += 30
@@ -249,7 +247,7 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
     assert live.monitor.reconnects == 1
 
 
-async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: Story, until: Until) -> None:
+async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: Story) -> None:
     other = Story()
     other.phase("node1", Phase.CONNECTING)
     show(watching.view, other.monitor)
@@ -302,15 +300,13 @@ def turn_wheel(widget: QWidget, notches: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
-async def test_present_is_in_view_whatever_the_user_holds(
-    watching: MainWindow, live: Story, held: str, until: Until
-) -> None:
+async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: Story, held: str) -> None:
     panels, timeline = watching.panels, watching.panels.timeline
     for number in range(40):
         live.now_s += 0.1
         live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
     timeline.header.chips.choose(*(RowKind if held == "messages" else ()))
-    await loaded(watching, until)
+    await loaded(watching)
     watching.grab()
     rows = timeline.rows
     turn_wheel(stack(panels.charts).viewport() if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
@@ -318,7 +314,7 @@ async def test_present_is_in_view_whatever_the_user_holds(
     first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
 
     stop_all(live)
-    await loaded(watching, until)
+    await loaded(watching)
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
     if held == "graphs":
@@ -374,8 +370,8 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story, until: Until) -> None:
-    await click_event(watching, live.monitor.log.first, until)
+async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story) -> None:
+    await click_event(watching, live.monitor.log.first)
     assert watching.panels.inspector.shown is live.monitor.log[live.monitor.log.first]
 
 
@@ -419,9 +415,7 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
 
 
 @pytest.mark.slow
-async def test_window_follows_the_files_of_settings_and_saved_clusters(
-    watching: MainWindow, host: FakeHost, until: Until
-) -> None:
+async def test_window_follows_the_files_of_settings_and_saved_clusters(watching: MainWindow, host: FakeHost) -> None:
     choose_action(watching.commands["settings.show"])
     settings = watching.settings_controller.dialog
     assert settings is not None
@@ -516,7 +510,7 @@ async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow
         await waiter
 
 
-async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, until: Until) -> None:
+async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow) -> None:
     click(window.start_page.connect_)
     await until(lambda: open_dialog(window) is not None)
     window.close()
@@ -536,7 +530,7 @@ async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
 
 
 async def test_deleted_window_leaks_nothing(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()

@@ -11,10 +11,10 @@ from PySide6.QtWidgets import QDialog, QMessageBox, QSplitter
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
 from tests.qt.scene import Story, show
 from tests.qt.user import choose_action, press
 from tests.qt.window.test_main_window import watching, window
+from tests.support.waiting import until
 
 __all__ = ["watching", "window"]
 
@@ -47,7 +47,7 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
 
 
 @pytest.mark.slow
-async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow, until: Until) -> None:
+async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow) -> None:
     panels = watching.panels
     watching.pacer.refresh()
     graphs_px, lists_px = panels.splitter.sizes()
@@ -59,7 +59,7 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
     assert panels.splitter.sizes()[1] < lists_px + 50
 
 
-async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow, until: Until) -> None:
+async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow) -> None:
     side = watching.panels.side
     side.open("inspector")
     await until(side.splitter.handle(1).isVisible)

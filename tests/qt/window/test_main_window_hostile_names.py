@@ -10,7 +10,6 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
 from tests.qt.user import choose_action, click_row
 from tests.qt.window.steps import loaded
@@ -50,7 +49,7 @@ def as_markup(window: QWidget) -> Iterator[str]:
 
 @pytest.mark.slow
 async def test_no_name_is_taken_for_markup(
-    qapp: QApplication, host: FakeHost, settings: QSettings, until: Until, story: Story
+    qapp: QApplication, host: FakeHost, settings: QSettings, story: Story
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
@@ -58,7 +57,7 @@ async def test_no_name_is_taken_for_markup(
     report_all(story)
     graphs, timeline = window.panels.charts, window.panels.timeline
     timeline.header.chips.choose(*RowKind)
-    await loaded(window, until)
+    await loaded(window)
     graphs.selection.show(list(graphs.selection.titles))
     choose_action(window.commands["verdict.why"])
     click_row(timeline.rows, timeline.model.index(0, 0))

@@ -17,16 +17,14 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, show
 from tests.qt.user import click
+from tests.support.waiting import until
 
 
 @pytest.mark.slow
 @pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-async def test_failover_and_lost_gateway_are_shown(
-    qapp: QApplication, host: FakeHost, settings: QSettings, until: Until
-) -> None:
+async def test_failover_and_lost_gateway_are_shown(qapp: QApplication, host: FakeHost, settings: QSettings) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
     async with embedded_gateway(seed=4, speed=5) as gateway:

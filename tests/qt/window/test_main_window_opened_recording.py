@@ -16,9 +16,9 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.export.reported import read_page, report
 from tests.fixtures.journals.hostile import make
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 from tests.qt.user import choose_action
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -62,7 +62,7 @@ def show(window: MainWindow, tmp_path: Path) -> Open:
     ids=["no address", "unreadable address", "markup in names", "long names", "no metadata"],
 )
 async def test_recording_with_damaged_metadata_is_shown(
-    window: MainWindow, show: Open, until: Until, tmp_path: Path, change: str
+    window: MainWindow, show: Open, tmp_path: Path, change: str
 ) -> None:
     path = make(tmp_path / "a.helios")
     with closing(sqlite3.connect(path)) as connection, connection:
@@ -75,7 +75,7 @@ async def test_recording_with_damaged_metadata_is_shown(
 
 @pytest.mark.slow
 async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
-    window: MainWindow, show: Open, until: Until, tmp_path: Path
+    window: MainWindow, show: Open, tmp_path: Path
 ) -> None:
     path = make(tmp_path / "a.helios")
     await show(path)

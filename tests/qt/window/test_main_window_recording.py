@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
-from tests.qt.recordings import Until, journal, written
+from tests.qt.recordings import journal, written
 from tests.qt.scene import NS, FakeHost, SpyMonitor, Story, show
 from tests.qt.user import click
 
@@ -53,9 +53,9 @@ def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
 
 
 @pytest.mark.slow
-async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
+async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path) -> None:
     story = await journal(tmp_path / "demo.journal")
-    await written(story, until)
+    await written(story)
     show(window.view, story.monitor)
     assert window.panels.header.live.toolTip().endswith(f"kB recorded in {tmp_path / 'demo.journal'}")
     await story.monitor.close_recording()

@@ -9,14 +9,14 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 async def test_tab_order_is_the_reading_order(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot, until: Until
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     qtbot.addWidget(window)
@@ -45,7 +45,7 @@ async def test_tab_order_is_the_reading_order(
 
 
 async def test_graphs_can_be_read_as_a_table(
-    qapp: QApplication, host: FakeHost, settings: QSettings, recorded: Story, qtbot: QtBot, until: Until
+    qapp: QApplication, host: FakeHost, settings: QSettings, recorded: Story, qtbot: QtBot
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     qtbot.addWidget(window)

@@ -10,9 +10,9 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
-from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
 
@@ -43,7 +43,7 @@ async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: 
     assert side.isHidden()
 
 
-async def test_enter_opens_the_node_with_the_focus(window: MainWindow, until: Until) -> None:
+async def test_enter_opens_the_node_with_the_focus(window: MainWindow) -> None:
     tile = window.panels.nodes.tiles["node2"]
     window.activateWindow()
     tile.setFocus()
@@ -52,13 +52,13 @@ async def test_enter_opens_the_node_with_the_focus(window: MainWindow, until: Un
     assert window.panels.side.is_open("node")
 
 
-async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: MainWindow, until: Until) -> None:
+async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: MainWindow) -> None:
     window.activateWindow()
     choose_action(window.commands["events.next"])
     await until(window.panels.timeline.rows.hasFocus)
 
 
-async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow, until: Until) -> None:
+async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow) -> None:
     side, incidents = window.panels.side, window.panels.timeline.rows
     window.activateWindow()
     side.open("inspector")
@@ -115,7 +115,7 @@ async def test_escape_ends_a_pause_after_it_has_closed_the_panel(window: MainWin
     assert not window.view.is_paused
 
 
-async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow, until: Until) -> None:
+async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow) -> None:
     panels = window.panels
     window.resize(640, 480)
     for page in ("inspector", "demo"):

@@ -18,9 +18,10 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
-from tests.qt.recordings import Until, begin, go_on, written
+from tests.qt.recordings import begin, go_on, written
 from tests.qt.scene import NS, START_S, FakeHost, Story, show
 from tests.qt.window.steps import loaded
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.qt_log_ignore("propagateSizeHints", extend=True), pytest.mark.slow]
 SPIKE_S = START_S + 35.25
@@ -51,14 +52,14 @@ def send_as_the_guide(story: Story, periods: int) -> None:
 
 
 @pytest.fixture
-async def two_days(window: MainWindow, tmp_path: Path, until: Until) -> AsyncIterator[Story]:
+async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[Story]:
     """Show everything of a live cluster that had a spike yesterday."""
     yesterday = await begin(tmp_path / "guide.journal")
     send_as_the_guide(yesterday, 14)
     await yesterday.monitor.close_recording()
     today = await begin(tmp_path / "guide.journal", START_S + 86_400)
     send_as_the_guide(today, 20)
-    await written(today, until)
+    await written(today)
     show(window.view, today.monitor)
     window.panels.charts.range.follow(EVERYTHING)
     await until(lambda: drawn(window.panels.charts).known_s[0] < SPIKE_S and not window.panels.charts.is_loading)
@@ -66,7 +67,7 @@ async def two_days(window: MainWindow, tmp_path: Path, until: Until) -> AsyncIte
     await today.monitor.close_recording()
 
 
-async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int, until: Until) -> str:
+async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int) -> str:
     """Click a cell of the legend, and return the text of the side panel."""
     charts, inspector = drawn(window.panels.charts), window.panels.inspector
     table = charts.tables[charts.graphs.index(shown)]
@@ -76,7 +77,7 @@ async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int
     return inspector.text.plain_text
 
 
-async def test_everything_has_each_message_once(window: MainWindow, two_days: Story, until: Until) -> None:
+async def test_everything_has_each_message_once(window: MainWindow, two_days: Story) -> None:
     charts = window.panels.charts
     for _step in range(6):
         charts.redraw()
@@ -87,7 +88,7 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: St
         two_days.now_s += 37
 
 
-async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: Story, until: Until) -> None:
+async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: Story) -> None:
     charts, timeline = window.panels.charts, window.panels.timeline
     spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
     user.point(charts, spike)
@@ -97,10 +98,10 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert (titles[0], average[:2]) == ("from node1", ["avg", "900 ms"])
     assert titles[1].replace(NBSP, " ").startswith(time.strftime("%d %b", time.localtime(SPIKE_S)))
     timeline.header.chips.choose(RowKind.PERIODIC)
-    await loaded(window, until)
+    await loaded(window)
     assert min(abs(line.row.at_ns / NS - SPIKE_S) for line in timeline.rows._in_view()) < 0.01
-    assert '"avg_value_ms": 900.25' in await click_value(window, graph(charts), 0, 1, until)
-    await loaded(window, until)
+    assert '"avg_value_ms": 900.25' in await click_value(window, graph(charts), 0, 1)
+    await loaded(window)
     assert timeline.rows.current is not None
     assert (timeline.rows.current.type, round(timeline.rows.current.at_ns / NS, 3)) == ("latency", SPIKE_S)
 
@@ -115,18 +116,18 @@ async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWin
     assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]
 
 
-async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: Story, until: Until) -> None:
+async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: Story) -> None:
     run(live, 5)
     live.now_s += 0.5
     latency_report(live, 404.5)
     live.now_s += 0.5
     run(live, 5)
     show(window.view, live.monitor)
-    assert '"p99_value_ms": 404.5' in await click_value(window, graph(window.panels.charts), 1, 3, until)
+    assert '"p99_value_ms": 404.5' in await click_value(window, graph(window.panels.charts), 1, 3)
 
 
 async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
-    window: MainWindow, tmp_path: Path, story: Story, until: Until
+    window: MainWindow, tmp_path: Path, story: Story
 ) -> None:
     write_example(tmp_path / "example.journal")
     show(window.view, await open_replay(tmp_path / "example.journal", story.monitor.config))
@@ -136,6 +137,6 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     for row in range(3):
         shown = graph(charts, "wal_fsync")
         name = charts.tables[charts.graphs.index(shown)].model().index(row, 0).data(Qt.ItemDataRole.AccessibleTextRole)
-        text = await click_value(window, shown, row, 3, until)
+        text = await click_value(window, shown, row, 3)
         assert f"From {name} at" in text
         assert "wal_fsync" in text

@@ -14,10 +14,11 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until, journal
+from tests.qt.recordings import journal
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import manage
+from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
 STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
@@ -47,7 +48,7 @@ async def test_first_start_offers_three_choices_and_an_example(window: MainWindo
         assert choice.isVisible()
 
 
-async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost) -> None:
     await host.secrets.set("prod", "token", "abc")
     save(window, host, PROD, STAGE)
     page = window.start_page
@@ -63,7 +64,7 @@ def names(window: MainWindow) -> list[str]:
 
 
 async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
-    window: MainWindow, host: FakeHost, until: Until
+    window: MainWindow, host: FakeHost
 ) -> None:
     await host.secrets.set("prod", "password", "hush")
     save(window, host, PROD, STAGE)
@@ -82,14 +83,14 @@ async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_pas
     assert await host.secrets.get("prod", "password") == "hush"
 
 
-async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     manage(window, 0, "Duplicate")
     manage(window, 0, "Duplicate")
     await until(lambda: names(window) == ["shop-prod", "shop-prod (2)", "shop-prod (3)"])
 
 
-async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     host.saved_clusters.path.write_text("[", "utf-8")
     manage(window, 0, "Remove")
@@ -110,9 +111,7 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
 
 
 @pytest.mark.slow
-async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
-    window: MainWindow, host: FakeHost, until: Until
-) -> None:
+async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
     path = host.journal_of(PROD)
     path.parent.mkdir(parents=True)
     story = await journal(path)
@@ -129,7 +128,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
 
 @pytest.mark.slow
 async def test_recent_recordings_are_listed_and_open_again(
-    window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, until: Until
+    window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path
 ) -> None:
     path = tmp_path / "example.helios"
     write_example(path)
@@ -149,7 +148,7 @@ async def test_recent_recordings_are_listed_and_open_again(
 
 @pytest.mark.slow
 async def test_start_page_lists_what_was_recorded_of_the_last_demo(
-    window: MainWindow, host: FakeHost, recorded: Story, until: Until
+    window: MainWindow, host: FakeHost, recorded: Story
 ) -> None:
     show(window.view, recorded.monitor, FakeDemo())
     show(window.view, None)

@@ -8,7 +8,6 @@ import asyncio
 import sys
 import threading
 import time
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -24,11 +23,11 @@ from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.support.waiting import until
 from tests.tools.benchmarks.whole_program import measure_program
 
 CLICK_EVERY_S: Final = 0.5
 SETTLE_S: Final = 1.0
-LONGEST_S: Final = 60.0
 
 
 class Watcher(QObject):
@@ -79,14 +78,14 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     await host.connect(target)
     monitor = window.view.live
     assert isinstance(monitor, Monitor)
-    await _until(lambda: _seen(monitor) > 0)
+    await until(lambda: _seen(monitor) > 0)
     await asyncio.sleep(SETTLE_S)
     stop = threading.Event()
     clicking = threading.Thread(target=_click_on, args=(watcher, stop), daemon=True)
     begun = time.perf_counter()
     print("ready", flush=True)
     clicking.start()
-    await _until(lambda: _seen(monitor) > messages)
+    await until(lambda: _seen(monitor) > messages)
     took_s = time.perf_counter() - begun
     stop.set()
     clicking.join()
@@ -101,12 +100,6 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
 
 def _seen(monitor: Monitor) -> int:
     return sum(observer.traffic.messages for observer in monitor.state.observers.values())
-
-
-async def _until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(LONGEST_S):
-        while not condition():  # noqa: ASYNC110 - a benchmark must not hang on what it measures
-            await asyncio.sleep(0.01)
 
 
 def _click_on(watcher: Watcher, stop: threading.Event) -> None:

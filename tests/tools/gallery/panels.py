@@ -49,7 +49,8 @@ from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from tests.etcd.logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
-from tests.tools.gallery.stage import PROFILES, Stage, until
+from tests.support.waiting import until
+from tests.tools.gallery.stage import PROFILES, Stage
 from tests.tools.gallery.states import STATES
 
 FRAME: Final = "Frame"

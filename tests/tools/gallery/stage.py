@@ -2,7 +2,7 @@
 
 import asyncio
 import tempfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final, TypeVar
@@ -20,6 +20,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from tests.qt.recordings import open_recorder, written
 from tests.qt.scene import NS, FakeDemo, FakeHost
+from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import State
 
@@ -104,13 +105,6 @@ class _Paints(QObject):
         return False
 
 
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait for what threads and layouts do; they have no event to wait for."""
-    async with asyncio.timeout(_LONGEST_S):
-        while not condition():  # noqa: ASYNC110 - see above
-            await asyncio.sleep(0.005)
-
-
 @asynccontextmanager
 async def staged(
     app: QApplication, state: State, theme: Theme, size_px: tuple[int, int] = SIZE_PX
@@ -152,7 +146,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
     if lost := numbers.get("leader_lost"):
         story.monitor.put_note(new_note("Who pulled the plug?", story.now_ns, log[lost].at_ns, event=lost))
-    await written(story, until)
+    await written(story)
     window.view.navigator.show(stage.host.opened[0])
     if state.selects:
         window.panels.charts.event_activated.emit(numbers[state.selects])

@@ -8,6 +8,7 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 
 from aiohttp import web
 from aiohttp.test_utils import TestServer
@@ -22,6 +23,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, RefusedPass
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.source import SessionOptions
+from tests.support.waiting import until
 
 STATUS = '{"type":"status","timestamp":"2026-11-23T08:21:37Z","data":{"node_id":"node1"}}'
 PONG = '{"type":"pong","timestamp":"2026-11-23T08:21:38Z"}'
@@ -109,10 +111,7 @@ class SmallGateway:
 
     async def until_asked(self, call: str, times: int = 1) -> None:
         """Wait until this request has arrived so often."""
-        async with asyncio.timeout(60):
-            while self.calls.count(call) < times:
-                self._asked.clear()
-                await self._asked.wait()
+        await until(lambda: self.calls.count(call) >= times, self._asked)
 
     async def _answer_rest(self, request: web.Request) -> web.StreamResponse:
         self.rest_tokens.append(request.headers.get("Authorization", ""))
@@ -152,6 +151,7 @@ class SessionWatcher:
         self.seen: list[Observation] = []
         self.jumped_ns = 0
         self._news = asyncio.Event()
+        self.until = partial(until, changed=self._news)
 
     def now_ns(self) -> int:
         """Return the wall clock plus the simulated jumps."""
@@ -180,13 +180,6 @@ class SessionWatcher:
         """Advance the clock by this time."""
         self.jumped_ns += int(seconds * NS)
         session.subscribe(ALL_TOPICS)
-
-    async def until(self, holds: Callable[[], bool]) -> None:
-        """Wait until the condition is true. It is checked after each observation."""
-        async with asyncio.timeout(60):
-            while not holds():
-                self._news.clear()
-                await self._news.wait()
 
     async def until_phase(self, phase: Phase) -> ConnectionChange:
         """Wait until the connection has this phase. Return the last change."""

@@ -1,9 +1,8 @@
 """Resuming after a reconnect, and close codes: with a scripted gateway, then with our own."""
 
-import asyncio
 import base64
 import json
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from functools import partial
 from typing import Any
 
@@ -32,6 +31,7 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.frames import close_frame, text_frame
 from tests.core.sources.helios.small_gateway import PASSWORD, SessionWatcher, SmallGateway, hold_dumbly, served, watched
 from tests.gateway.served import Clock
+from tests.support.waiting import until
 
 BOOT = "0123456789abcdef"
 LOGIN = "POST /api/v1/auth/login"
@@ -185,15 +185,6 @@ async def ours(clock: Clock) -> AsyncIterator[Gateway]:
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0, limits=QUICK, now_ns=clock))
     async with gateway.serving():
         yield gateway
-
-
-async def until(holds: Callable[[], bool]) -> None:
-    """Wait until a condition is true that causes no observation."""
-    async with asyncio.timeout(60):
-        while True:
-            if holds():
-                return
-            await asyncio.sleep(0.005)
 
 
 def place(gateway: Gateway) -> Address:

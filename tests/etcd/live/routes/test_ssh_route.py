@@ -33,7 +33,8 @@ from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.live.responses import CERTIFICATE, SESSION_LIMIT, Member
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
 from tests.etcd.live.fake_member import FakeMember, Watched, session_with
-from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User, until
+from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
+from tests.support.waiting import until
 from tests.trust import trusting
 
 pytestmark = pytest.mark.usefixtures("short_periods")

@@ -12,7 +12,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsClient, NatsConnection
-from tests.gateway.served import until
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 
