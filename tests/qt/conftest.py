@@ -12,8 +12,10 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.style.theme import load_fonts
+from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import journal, written
 from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.support.window import main_window
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
     assert _wait.__kwdefaults__ is not None
@@ -75,6 +77,20 @@ def host(tmp_path: Path) -> FakeHost:
 def settings(tmp_path: Path) -> QSettings:
     """Return settings of this test only."""
     return QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
+
+
+@pytest.fixture
+async def hidden_window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Return a window that is not shown yet, so that the test can set its first size."""
+    async with main_window(host, qapp, settings) as window:
+        yield window
+
+
+@pytest.fixture
+async def window(hidden_window: MainWindow) -> MainWindow:
+    """Return a window that shows the start page."""
+    hidden_window.show()
+    return hidden_window
 
 
 @pytest.fixture

@@ -6,6 +6,7 @@ The clock of the cluster stands still, so only a click can change what the windo
 import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
@@ -28,13 +29,13 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
 from tests.qt.recordings import NODES, open_recorder, written
 from tests.qt.scene import FakeDemo, FakeHost, Story
 from tests.support.waiting import until
+from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.stage import PROFILES
 from tests.tools.pictures import is_loaded
@@ -52,14 +53,19 @@ Control = tuple[str, Callable[[], None]]
 class Visit:
     """A window. What it asks of the fake program counts as visible, because a real one shows it."""
 
-    def __init__(self, app: QApplication, folder: Path, story: Story) -> None:
+    def __init__(self, folder: Path, story: Story) -> None:
         for left_over in QApplication.topLevelWidgets():  # it would count as the effect of every click
             left_over.hide()
         self._tasks_before = asyncio.all_tasks()
         self._story, self._topics = story, story.monitor.topics
         self._host, self._demo, self._stopped = FakeHost(folder), FakeDemo(), list[object]()
         self._host.saved_clusters.save(PROFILES[0])
-        self.window = MainWindow(self._host, app, QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat), DARK)
+        self._settings = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
+        self._stack = AsyncExitStack()
+
+    async def open(self, app: QApplication) -> None:
+        """Create the window."""
+        self.window: MainWindow = await self._stack.enter_async_context(main_window(self._host, app, self._settings))
         self.window.view.navigator.stop_requested.connect(self._stopped.append)
         self.window.resize(1280, 800)
 
@@ -150,9 +156,7 @@ class Visit:
 
     async def close(self) -> None:
         """Close the window, and undo what it did to the cluster."""
-        self.window.close()
-        await self.window.shut_down()
-        self.window.deleteLater()
+        await self._stack.aclose()
         QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
         self._story.monitor.subscribe(self._topics)
 
@@ -213,7 +217,8 @@ async def dead_controls(
 
     async def visit(state: str) -> Visit:
         await written(cluster.story)
-        made = Visit(qapp, Path(mkdtemp(dir=tmp_path)), cluster.story)
+        made = Visit(Path(mkdtemp(dir=tmp_path)), cluster.story)
+        await made.open(qapp)
         await made.enter(state)
         return made
 

@@ -2,15 +2,14 @@
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QMimeData, QPoint, QPointF, QSettings, Qt, QUrl
+from PySide6.QtCore import QMimeData, QPoint, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QAbstractButton, QApplication, QFileDialog, QLineEdit
+from PySide6.QtWidgets import QAbstractButton, QFileDialog, QLineEdit
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Phase
@@ -35,17 +34,10 @@ def story(recorded: Story) -> Story:
 
 
 @pytest.fixture
-async def window(
-    qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, demo: FakeDemo
-) -> AsyncIterator[MainWindow]:
+async def window(story: Story, demo: FakeDemo, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    show(made.view, story.monitor, demo)
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    show(window.view, story.monitor, demo)
+    return window
 
 
 @pytest.fixture

@@ -40,6 +40,7 @@ from tests.qt.recordings import written
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.support.waiting import until
+from tests.support.window import main_window
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
 
@@ -242,15 +243,12 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
         opened = host.open(story)
         if opened.config.environment == "DEMO":
             opened.demo = FakeDemo()
-        window = MainWindow(host, app, settings, picture.theme)
-        window.resize(*picture.size)
-        window.view.navigator.show(opened)
-        window.show()
-        await settle(window)
-        save_small((await picture.take(window)).toImage(), path)
-        window.close()
-        await window.shut_down()
-        window.deleteLater()
+        async with main_window(host, app, settings, picture.theme) as window:
+            window.resize(*picture.size)
+            window.view.navigator.show(opened)
+            window.show()
+            await settle(window)
+            save_small((await picture.take(window)).toImage(), path)
         await story.monitor.close_recording()
 
 

@@ -1,12 +1,10 @@
 """*Log files* in the Connect dialog."""
 
 import subprocess
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication, QMenu
+from PySide6.QtWidgets import QMenu
 
 from helios_desktop.core.config.choices import LOGS
 from helios_desktop.etcd.choices import ETCD
@@ -19,16 +17,6 @@ from tests.support.waiting import until
 from tests.systems import posix_shell
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-
-
-@pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    made = MainWindow(host, qapp, settings)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
 
 
 @posix_shell

@@ -1,19 +1,16 @@
 """Custom metrics and more graphs: their values, and the click that adds or removes a graph."""
 
-from collections.abc import AsyncIterator
-
 import pytest
 import pytest_asyncio
-from PySide6.QtCore import QModelIndex, QPoint, QSettings, Qt
+from PySide6.QtCore import QModelIndex, QPoint, Qt
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import place
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -33,17 +30,13 @@ def report(story: Story, steps: int) -> None:
 
 
 @pytest_asyncio.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
+async def window(qapp: QApplication, live: Story, hidden_window: MainWindow) -> MainWindow:
     report(live, 4)
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.resize(1_366, 768)
-    show(made.view, live.monitor)
-    made.show()
+    hidden_window.resize(1_366, 768)
+    show(hidden_window.view, live.monitor)
+    hidden_window.show()
     qapp.processEvents()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    return hidden_window
 
 
 def row(window: MainWindow, title: str) -> QModelIndex:

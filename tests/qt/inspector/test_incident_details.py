@@ -1,11 +1,10 @@
 """*Why?* explains the health of the cluster: the cause, what to do, which nodes are connected, and the evidence."""
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 
 import pytest
-from PySide6.QtCore import QSettings, Qt, QUrl
+from PySide6.QtCore import Qt, QUrl
 from PySide6.QtGui import QDesktopServices, QGuiApplication
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.rules.rule import Step
@@ -21,7 +20,7 @@ from tests.etcd.live.polled import without_metrics
 from tests.qt import user
 from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 from tests.qt.simulated import SimulatedStory
 
 pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
@@ -29,20 +28,15 @@ Explain = Callable[[Story], IncidentDetails]
 
 
 @pytest.fixture
-async def explain(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[Explain]:
+async def explain(window: MainWindow) -> Explain:
     """Give a function that shows a cluster in a window, and returns the page that *Why?* opens."""
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    window.show()
 
     def open_page(story: Story) -> IncidentDetails:
         show(window.view, story.monitor)
         window.panels.show_why()
         return window.panels.why
 
-    yield open_page
-    window.close()
-    await window.shut_down()
-    window.deleteLater()
+    return open_page
 
 
 @pytest.fixture

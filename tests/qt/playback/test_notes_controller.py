@@ -1,12 +1,11 @@
 """Bookmarks and notes: on an event, an instant or a range, in a live journal and in a recording."""
 
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QLabel
+from PySide6.QtWidgets import QLabel
 
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
@@ -16,7 +15,7 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import events_of, journal
-from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.scene import NS, Story, show
 from tests.qt.user import click, click_row, press
 from tests.qt.window.steps import click_event
 from tests.support.waiting import until
@@ -35,15 +34,10 @@ def story(recorded: Story) -> Story:
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story: Story) -> AsyncIterator[MainWindow]:
+async def window(story: Story, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    show(made.view, story.monitor)
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    show(window.view, story.monitor)
+    return window
 
 
 def notes_in(path: Path) -> list[Note]:

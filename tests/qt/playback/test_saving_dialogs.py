@@ -2,7 +2,7 @@
 
 import asyncio
 import itertools
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -20,10 +20,9 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.scene import NS, Story, show
 from tests.qt.user import answer, choose_action, click, press
 from tests.support.waiting import until
 
@@ -37,15 +36,10 @@ def story(recorded: Story) -> Story:
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story: Story) -> AsyncIterator[MainWindow]:
+async def window(story: Story, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    show(made.view, story.monitor)
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    show(window.view, story.monitor)
+    return window
 
 
 def chosen_in(dialog: SaveDialog) -> str:

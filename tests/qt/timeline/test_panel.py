@@ -3,11 +3,11 @@
 import asyncio
 import json
 import time
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QEvent, QPoint, QPointF, QSettings, Qt
+from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
 from PySide6.QtGui import QFont, QFontMetricsF, QGuiApplication, QMouseEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu
@@ -16,14 +16,13 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.playback.notes_controller import NoteDialog
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import fitted
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.recordings import elect, go_on, written
-from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.scene import NS, Story, show
 from tests.qt.window.steps import loaded
 from tests.support.waiting import until
 
@@ -71,19 +70,16 @@ def faults(numbers: Iterable[int]) -> list[str]:
 
 
 @pytest.fixture
-async def desk(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[Desk]:
+async def desk(live: Story, hidden_window: MainWindow) -> Desk:
     """Give a window that shows a healthy cluster, which is not recorded."""
-    window = MainWindow(host, qapp, settings, theme=DARK)
+    window = hidden_window
     window.resize(1_280, 800)
     window.show()
     show(window.view, live.monitor)
     await until(window.panels.timeline.isVisible)
     made = Desk(window, live)
     await made.settle()
-    yield made
-    window.close()
-    await window.shut_down()
-    window.deleteLater()
+    return made
 
 
 @pytest.fixture

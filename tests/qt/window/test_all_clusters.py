@@ -1,12 +1,9 @@
 """The page with all open clusters."""
 
-from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.appender import JournalAppender
@@ -32,19 +29,15 @@ def name(opened: OpenCluster, text: str) -> OpenCluster:
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
+async def window(host: FakeHost, live: Story, hidden_window: MainWindow) -> MainWindow:
     """Give a window that shows the first of two open clusters: it is healthy, the other one is unknown."""
     host.saved_clusters.save(STAGING)
     name(host.open(live), "shop-prod")
     name(host.open(Story()), "shop-etcd")
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.resize(1440, 900)
-    made.view.navigator.show(host.opened[0])
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    hidden_window.resize(1440, 900)
+    hidden_window.view.navigator.show(host.opened[0])
+    hidden_window.show()
+    return hidden_window
 
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:

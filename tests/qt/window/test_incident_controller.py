@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QPoint, QSettings, Qt
+from PySide6.QtCore import QPoint, Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
@@ -12,11 +12,10 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.style.measures import MARGIN
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.qt.recordings import open_recorder, written
-from tests.qt.scene import NS, START_S, FakeHost, Story, show
+from tests.qt.scene import NS, START_S, Story, show
 from tests.qt.simulated import SimulatedStory
 from tests.qt.user import choose_action, click, press
 from tests.support.waiting import until
@@ -25,18 +24,13 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=Tru
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+async def window(hidden_window: MainWindow) -> AsyncIterator[MainWindow]:
     """Give a window. The recording of its live cluster is closed at the end."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.resize(1440, 900)
-    made.show()
-    yield made
-    live = made.view.live
-    made.close()
-    await made.shut_down()
-    if live is not None:
+    hidden_window.resize(1440, 900)
+    hidden_window.show()
+    yield hidden_window
+    if (live := hidden_window.view.live) is not None:
         await live.close_recording()
-    made.deleteLater()
 
 
 async def cut_off(path: Path | None) -> tuple[SimulatedStory, Incident]:

@@ -3,9 +3,7 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QAbstractItemView, QApplication
-from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.qt.style.measures import measures_for
@@ -21,7 +19,7 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
@@ -93,11 +91,8 @@ async def test_node10_comes_after_node9(qapp: QApplication) -> None:
         assert [tile.tile.node for tile in tiles] == names
 
 
-async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot
-) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    qtbot.addWidget(window)
+async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(live: Story, hidden_window: MainWindow) -> None:
+    window = hidden_window
     show(window.view, live.monitor)
     window.show()
     graphs, splitter = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
@@ -108,4 +103,3 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     await until(lambda: timeline.geometry().right() < graphs.x() and timeline.y() == graphs.y())
     window.resize(1_280, 1_000)
     await until(lambda: timeline.y() > graphs.geometry().bottom())
-    await window.shut_down()

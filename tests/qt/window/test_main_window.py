@@ -4,7 +4,6 @@ import asyncio
 import gc
 import re
 import weakref
-from collections.abc import AsyncIterator
 from dataclasses import replace
 
 import pytest
@@ -28,7 +27,7 @@ from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
@@ -37,29 +36,11 @@ from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, fill, press
 from tests.qt.window.steps import click_event, loaded, manage
 from tests.support.waiting import until
+from tests.support.window import main_window
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-
-
-@pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    """Give a window that is shown and watches nothing."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
-
-
-@pytest.fixture
-async def watching(window: MainWindow, live: Story) -> MainWindow:
-    """Give a window that watches a cluster that is well."""
-    show(window.view, live.monitor)
-    await until(lambda: len(window.panels.nodes.tiles) == 3)
-    return window
 
 
 def open_dialog(window: MainWindow) -> ConnectDialog | None:
@@ -433,15 +414,12 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
     qapp: QApplication, host: FakeHost, settings: QSettings, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(QScreen, "availableSize", lambda _screen: QSize(1024, 600))
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    window.show()
-    press(window, "Ctrl+/")
-    for shown in (window, *window.findChildren(QDialog)):
-        assert shown.width() < 1024, shown
-        assert shown.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, shown
-    window.close()
-    await window.shut_down()
-    window.deleteLater()
+    async with main_window(host, qapp, settings) as window:
+        window.show()
+        press(window, "Ctrl+/")
+        for shown in (window, *window.findChildren(QDialog)):
+            assert shown.width() < 1024, shown
+            assert shown.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, shown
 
 
 # Keyboard and screen readers
@@ -532,12 +510,9 @@ async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
 async def test_deleted_window_leaks_nothing(
     qapp: QApplication, host: FakeHost, settings: QSettings, live: Story
 ) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    window.show()
-    show(window.view, live.monitor)
-    window.close()
-    await window.shut_down()
-    window.deleteLater()
+    async with main_window(host, qapp, settings) as window:
+        window.show()
+        show(window.view, live.monitor)
     gone = weakref.ref(window)
     del window
     await asyncio.sleep(0)

@@ -4,9 +4,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import Story, show
-from tests.qt.window.test_main_window import watching, window
-
-__all__ = ["watching", "window"]
 
 
 async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: Story) -> None:

@@ -13,10 +13,7 @@ from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import Story, show
 from tests.qt.user import choose_action, press
-from tests.qt.window.test_main_window import watching, window
 from tests.support.waiting import until
-
-__all__ = ["watching", "window"]
 
 
 def drag(splitter: QSplitter, by: QPoint) -> None:

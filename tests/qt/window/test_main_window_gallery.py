@@ -11,23 +11,18 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import (
-    QApplication,
     QDialog,
     QSplitter,
     QWidget,
 )
-from pytestqt.qtbot import QtBot
 
 from helios_desktop import qt
 from helios_desktop.qt.inspector.details_page import DetailsPage
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.widgets.dialogs import FilesDialog
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost
 from tests.tools.gallery.panels import SHOWN
 
 ROOT: Final = Path(__file__).parents[3]
@@ -47,16 +42,12 @@ def kinds_of(base: type[QWidget]) -> Iterator[type[QWidget]]:
         yield from kinds_of(kind) if kind.__subclasses__() else [kind]
 
 
-def test_every_panel_and_every_dialog_is_in_the_gallery(
-    qapp: QApplication, host: FakeHost, settings: QSettings, qtbot: QtBot
-) -> None:
+async def test_every_panel_and_every_dialog_is_in_the_gallery(hidden_window: MainWindow) -> None:
     load_every_module()
     shown = {panel.kind for panel in SHOWN}
     dialogs = {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)}
     assert dialogs - {FilesDialog} <= shown  # the system draws that one
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    qtbot.addWidget(window)
-    public = (part for name, part in vars(window.panels).items() if not name.startswith("_"))
+    public = (part for name, part in vars(hidden_window.panels).items() if not name.startswith("_"))
     parts = {type(part) for part in public if isinstance(part, QWidget)}
     assert {kind for kind in parts if not issubclass(kind, FlatButton | DetailsPage | DemoPanel | QSplitter)} <= shown
     assert {panel.title for panel in SHOWN if not panel.states} == set()

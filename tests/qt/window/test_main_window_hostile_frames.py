@@ -7,15 +7,12 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.timeline.row import RowKind
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.sources.helios.captured import captured_frames
 from tests.examples import IS_FUZZING
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 
 pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
 
@@ -42,7 +39,7 @@ def spoiled(message: Any, rng: random.Random) -> Any:
 @pytest.mark.fuzz
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
 async def test_hostile_messages_do_not_break_any_panel(
-    seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, captures: Path
+    seed: int, story: Story, captures: Path, hidden_window: MainWindow
 ) -> None:
     rng = random.Random(seed)
     by_type: dict[str, list[Any]] = {}
@@ -50,7 +47,7 @@ async def test_hostile_messages_do_not_break_any_panel(
         frame = json.loads(raw)
         by_type.setdefault(frame["type"], []).append(frame.get("data"))
     story.go_live()
-    window = MainWindow(host, qapp, settings, theme=DARK)
+    window = hidden_window
     window.resize(1500, 1000)
     window.show()
     show(window.view, story.monitor)
@@ -66,6 +63,3 @@ async def test_hostile_messages_do_not_break_any_panel(
             window.pacer.refresh()
             window.panels.inspector.show_event(story.monitor.log.end - 1)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window
-    window.close()
-    await window.shut_down()
-    window.deleteLater()

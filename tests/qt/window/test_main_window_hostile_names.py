@@ -3,14 +3,13 @@
 from collections.abc import Iterator
 
 import pytest
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, QSettings, Qt
-from PySide6.QtWidgets import QAbstractItemView, QApplication, QLabel, QWidget
+from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt
+from PySide6.QtWidgets import QAbstractItemView, QLabel, QWidget
 
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.timeline.row import RowKind
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 from tests.qt.user import choose_action, click_row
 from tests.qt.window.steps import loaded
 
@@ -48,11 +47,7 @@ def as_markup(window: QWidget) -> Iterator[str]:
 
 
 @pytest.mark.slow
-async def test_no_name_is_taken_for_markup(
-    qapp: QApplication, host: FakeHost, settings: QSettings, story: Story
-) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    window.show()
+async def test_no_name_is_taken_for_markup(story: Story, window: MainWindow) -> None:
     show(window.view, story.monitor)
     report_all(story)
     graphs, timeline = window.panels.charts, window.panels.timeline
@@ -62,6 +57,3 @@ async def test_no_name_is_taken_for_markup(
     choose_action(window.commands["verdict.why"])
     click_row(timeline.rows, timeline.model.index(0, 0))
     assert [text for text in as_markup(window) if PICTURE in text] == []
-    window.close()
-    await window.shut_down()
-    window.deleteLater()

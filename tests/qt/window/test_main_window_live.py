@@ -4,8 +4,6 @@ import asyncio
 import random
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
@@ -13,20 +11,17 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
-from tests.qt.scene import FakeHost, show
+from tests.qt.scene import show
 from tests.qt.user import click
 from tests.support.waiting import until
 
 
 @pytest.mark.slow
 @pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-async def test_failover_and_lost_gateway_are_shown(qapp: QApplication, host: FakeHost, settings: QSettings) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    window.show()
+async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
     async with embedded_gateway(seed=4, speed=5) as gateway:
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         config = ClusterConfig(
@@ -68,7 +63,5 @@ async def test_failover_and_lost_gateway_are_shown(qapp: QApplication, host: Fak
     assert Phase.LIVE not in {observer.connection.phase for observer in monitor.state.observers.values()}
     window.close()
     await window.wait_closed()
-    await window.shut_down()
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
-    window.deleteLater()

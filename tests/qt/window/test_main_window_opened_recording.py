@@ -1,39 +1,25 @@
 """A recording that was opened from a file: shown whatever its metadata says, and reported from its start to its end."""
 
 import sqlite3
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from contextlib import closing
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication, QLabel
+from PySide6.QtWidgets import QLabel
 
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.export.reported import read_page, report
 from tests.fixtures.journals.hostile import make
-from tests.qt.scene import FakeHost
 from tests.qt.user import choose_action
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 Open = Callable[[Path], Awaitable[Replay]]
-
-
-@pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    """Give a window that watches nothing."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
 
 
 @pytest.fixture

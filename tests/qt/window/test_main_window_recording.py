@@ -1,19 +1,15 @@
 """The recording status in the window: the size of the journal, or why nothing is recorded."""
 
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
 from tests.qt.recordings import journal, written
-from tests.qt.scene import NS, FakeHost, SpyMonitor, Story, show
+from tests.qt.scene import NS, SpyMonitor, Story, show
 from tests.qt.user import click
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -33,17 +29,6 @@ class RecordingMonitor(SpyMonitor):
     def recording_path(self) -> Path | None:
         """A path that is not read."""
         return None if self.status is None else Path("/nowhere/demo.journal")
-
-
-@pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    """Give a window that watches nothing."""
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
 
 
 def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:

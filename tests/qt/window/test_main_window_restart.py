@@ -7,10 +7,10 @@ import pytest
 from PySide6.QtCore import QSettings, QSize
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import FakeHost, Story, show
 from tests.qt.user import choose_action
+from tests.support.window import main_window
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
@@ -35,15 +35,12 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: window.panels.show_why(),
     ]
     for _start in range(5):
-        window = MainWindow(host, qapp, settings, theme=DARK)
-        window.show()
-        assert expected in (None, look_of(window))
-        for step in rng.choices(steps, k=5):
-            step(window)
-        expected = look_of(window)
-        window.close()
-        await window.shut_down()
-        window.deleteLater()
+        async with main_window(host, qapp, settings) as window:
+            window.show()
+            assert expected in (None, look_of(window))
+            for step in rng.choices(steps, k=5):
+                step(window)
+            expected = look_of(window)
 
 
 def look_of(window: MainWindow) -> tuple[bool, QSize, list[str], int]:

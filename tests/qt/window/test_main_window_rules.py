@@ -1,25 +1,20 @@
 """Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
 
 import pytest
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QTableView
-from pytestqt.qtbot import QtBot
 
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import Story, show
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
-async def test_tab_order_is_the_reading_order(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot
-) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    qtbot.addWidget(window)
+async def test_tab_order_is_the_reading_order(live: Story, hidden_window: MainWindow) -> None:
+    window = hidden_window
     window.resize(1280, 800)
     window.show()
     show(window.view, live.monitor)
@@ -41,14 +36,10 @@ async def test_tab_order_is_the_reading_order(
     stops[0].setFocus()
     QTest.keyClick(stops[0], Qt.Key.Key_Backtab)
     assert QApplication.focusWidget() is stops[-1]
-    await window.shut_down()
 
 
-async def test_graphs_can_be_read_as_a_table(
-    qapp: QApplication, host: FakeHost, settings: QSettings, recorded: Story, qtbot: QtBot
-) -> None:
-    window = MainWindow(host, qapp, settings, theme=DARK)
-    qtbot.addWidget(window)
+async def test_graphs_can_be_read_as_a_table(recorded: Story, hidden_window: MainWindow) -> None:
+    window = hidden_window
     window.resize(1280, 1000)
     window.show()
     show(window.view, recorded.monitor)
@@ -57,4 +48,3 @@ async def test_graphs_can_be_read_as_a_table(
     table = next(table for table in window.findChildren(QTableView) if table.isVisible())
     assert table.accessibleName()
     await until(lambda: table.model().rowCount() > 0)
-    await window.shut_down()

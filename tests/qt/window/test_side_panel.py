@@ -1,13 +1,9 @@
 """The side panel follows the open node, and keeps the width that the user chose."""
 
-from collections.abc import AsyncIterator
-
 import pytest
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
@@ -18,18 +14,14 @@ pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", 
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
+async def window(host: FakeHost, live: Story, hidden_window: MainWindow) -> MainWindow:
     """Give a window that shows a live demo."""
     opened = host.open(live)
     opened.demo = FakeDemo()
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.resize(1280, 800)
-    made.show()
-    made.view.navigator.show(opened)
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+    hidden_window.resize(1280, 800)
+    hidden_window.show()
+    hidden_window.view.navigator.show(opened)
+    return hidden_window
 
 
 async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: MainWindow) -> None:

@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QLocale, QSettings, Qt
-from PySide6.QtWidgets import QApplication, QStyledItemDelegate
+from PySide6.QtCore import QLocale, Qt
+from PySide6.QtWidgets import QStyledItemDelegate
 
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.observation import Phase
@@ -14,12 +14,11 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import EVERYTHING
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
 from tests.qt.recordings import begin, go_on, written
-from tests.qt.scene import NS, START_S, FakeHost, Story, show
+from tests.qt.scene import NS, START_S, Story, show
 from tests.qt.window.steps import loaded
 from tests.support.waiting import until
 
@@ -28,14 +27,10 @@ SPIKE_S = START_S + 35.25
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    made = MainWindow(host, qapp, settings, theme=DARK)
-    made.resize(1_280, 800)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
+async def window(hidden_window: MainWindow) -> MainWindow:
+    hidden_window.resize(1_280, 800)
+    hidden_window.show()
+    return hidden_window
 
 
 def send_as_the_guide(story: Story, periods: int) -> None:

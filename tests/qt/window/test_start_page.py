@@ -1,18 +1,15 @@
 """The start page: what one can begin with, the saved clusters with their last known state, and recent recordings."""
 
-from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import journal
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
@@ -22,17 +19,6 @@ from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
 STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
-
-
-@pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    """Give a window that shows the start page."""
-    made = MainWindow(host, qapp, settings, DARK)
-    made.show()
-    yield made
-    made.close()
-    await made.shut_down()
-    made.deleteLater()
 
 
 def save(window: MainWindow, host: FakeHost, *saved_clusters: SavedCluster) -> None:

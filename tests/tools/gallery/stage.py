@@ -21,6 +21,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from tests.qt.recordings import open_recorder, written
 from tests.qt.scene import NS, FakeDemo, FakeHost
 from tests.support.waiting import until
+from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import State
 
@@ -122,20 +123,17 @@ async def staged(
             if opened.config.environment == "DEMO":
                 opened.demo = FakeDemo()
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
-        window = MainWindow(host, app, settings, theme)
-        window.resize(*size_px)
-        stage = Stage(window, window.appearance, host, cluster)
         try:
-            if cluster is not None:
-                await _enter(stage, cluster, state)
-            window.show()
-            window.activateWindow()
-            await stage.settle()
-            yield stage
+            async with main_window(host, app, settings, theme) as window:
+                window.resize(*size_px)
+                stage = Stage(window, window.appearance, host, cluster)
+                if cluster is not None:
+                    await _enter(stage, cluster, state)
+                window.show()
+                window.activateWindow()
+                await stage.settle()
+                yield stage
         finally:
-            window.close()
-            await window.shut_down()
-            window.deleteLater()
             await (appender.close() if cluster is None else cluster.story.monitor.close_recording())
 
 

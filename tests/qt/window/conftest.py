@@ -1,0 +1,15 @@
+"""Fixtures for the tests of the main window."""
+
+import pytest
+
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.scene import Story, show
+from tests.support.waiting import until
+
+
+@pytest.fixture
+async def watching(window: MainWindow, live: Story) -> MainWindow:
+    """Give a window that watches a cluster that is well."""
+    show(window.view, live.monitor)
+    await until(lambda: len(window.panels.nodes.tiles) == 3)
+    return window
