@@ -1,11 +1,9 @@
 """Recording in a separate process: signals, a full disk, permissions, and an export."""
 
-import contextlib
 import json
 import os
 import resource
 import signal
-import sqlite3
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -13,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.files import observations_in
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -26,15 +25,6 @@ def info_of(shell: Shell, path: Path) -> dict[str, Any]:
     record: dict[str, Any] = json.loads(done.stdout)
     assert record["integrity"] == {"ok": True, "faults": []}
     return record
-
-
-def observations_in(path: Path) -> int:
-    """Return 0 as long as the file cannot be read."""
-    try:
-        with contextlib.closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
-            return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])
-    except sqlite3.Error:
-        return 0
 
 
 def test_sigterm_stops_recording_cleanly(shell: Shell, tmp_path: Path) -> None:

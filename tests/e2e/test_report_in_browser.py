@@ -1,32 +1,19 @@
 """The incident report of a stopped leader in the demo, in a real browser: on screens of all sizes and printed."""
 
 import asyncio
-import random
 import re
 import struct
 import subprocess
 from datetime import UTC
-from functools import partial
 from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.journal.writer_thread import RunInfo
-from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from helios_gateway.demo.fault_client import DemoClient
 from tests.core.export.reported import Element, read_page
 from tests.gateway.http.browser import find_chromium
-from tests.support.waiting import until
+from tests.support.monitors import demo_client, demo_config, recording_to
 
 pytestmark = pytest.mark.real_server
 
@@ -40,49 +27,18 @@ onload = () => {{
 </script>"""
 
 
-class Demo:
-    """A recorded demo cluster."""
-
-    def __init__(self, monitor: Monitor) -> None:
-        self.events: list[Event] = []
-        self._has_new_events = asyncio.Event()
-        self.until = partial(until, changed=self._has_new_events)
-        monitor.listen(self._on_observation)
-
-    def _on_observation(self, _observation: Observation, events: tuple[Event, ...]) -> None:
-        self.events += events
-        self._has_new_events.set()
-
-    def count(self, event_type: str) -> int:
-        """Return the number of events of this type."""
-        return sum(event.type == event_type for event in self.events)
-
-
 async def record_an_election(path: Path) -> str:
     """Record the demo until its leader was stopped, replaced and started again. Return the name of that node."""
-    now = make_clock()
-    async with embedded_gateway(seed=11, speed=10) as gateway:
-        appender = JournalAppender(
-            path, RunInfo(now(), "0.1.0", FOLD_VERSION, {"cluster": "Demo", "environment": "DEMO"})
-        )
-        await appender.open()
-        credentials = Credentials(gateway.username, gateway.password)
-        address, members = parse_address(gateway.url), gateway.members()
-        target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
-        monitor = Monitor(target, now_ns=now, rng=random.Random(1), appender=appender)
-        demo = Demo(monitor)
-        watching = asyncio.create_task(monitor.run())
-        access = DemoClient(gateway.url, gateway.username, gateway.password)
+    about = {"cluster": "Demo", "environment": "DEMO"}
+    async with embedded_gateway(seed=11, speed=10) as gateway, recording_to(path, demo_config(gateway), about) as demo:
+        access = demo_client(gateway)
         await demo.until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
-        stopped = str(monitor.state.health.leader)
+        stopped = str(demo.monitor.state.health.leader)
         await access.fault({"fault": "stop", "node": stopped})
         # If it is started again before that, nothing shows that it was stopped.
         await demo.until(lambda: demo.count("leader_change") == 2 and demo.count("incident") > 0)
         await access.fault({"fault": "start", "node": stopped})
         await demo.until(lambda: demo.count("node_reachable") > 0)
-        watching.cancel()
-        await asyncio.wait({watching})
-        assert await monitor.close_recording() == 0
     return stopped
 
 

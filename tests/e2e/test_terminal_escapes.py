@@ -4,10 +4,8 @@ import asyncio
 import json
 import re
 import signal
-import sqlite3
 import threading
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +13,7 @@ import pytest
 from aiohttp import web
 
 from helios_gateway import cli
+from tests.support.files import observations_in
 from tests.support.waiting import wait_until
 
 Shell = Any  # the class is in conftest, which cannot be imported
@@ -65,14 +64,6 @@ def hostile_gateway() -> Iterator[str]:
     serving.join()
     loop.run_until_complete(runner.cleanup())
     loop.close()
-
-
-def observations_in(path: Path) -> int:
-    try:
-        with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
-            return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])
-    except sqlite3.Error:
-        return 0
 
 
 @pytest.mark.slow

@@ -4,13 +4,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from tests.gateway.served import Serve, Served, serving
-
-
-@pytest.fixture
-def serve() -> Serve:
-    """Gives a context manager that serves a simulation."""
-    return serving
+from tests.gateway.served import Served, serving
 
 
 @pytest.fixture

@@ -1,8 +1,8 @@
 """A gateway for one test, with a client that is logged in."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -69,9 +69,6 @@ class Served:
                 message: dict[str, Any] = await socket.receive_json()
                 if message["type"] == message_type:
                     return message
-
-
-Serve = Callable[..., AbstractAsyncContextManager[Served]]
 
 
 @asynccontextmanager

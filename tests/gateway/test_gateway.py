@@ -14,7 +14,7 @@ import pytest
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.gateway.served import Serve
+from tests.gateway.served import serving
 from tests.support.waiting import until
 from tests.systems import posix_processes
 
@@ -33,8 +33,8 @@ async def is_closed(url: str) -> bool:
     return not await is_open(url)
 
 
-async def test_each_running_node_has_a_port(serve: Serve) -> None:
-    async with serve(node=None, speed=50.0) as served:
+async def test_each_running_node_has_a_port() -> None:
+    async with serving(node=None, speed=50.0) as served:
         ports = served.gateway.ports
         assert list(ports) == ["node1", "node2", "node3"]
         for node, port in ports.items():
@@ -58,8 +58,8 @@ async def test_each_running_node_has_a_port(serve: Serve) -> None:
 
 @pytest.mark.skipif(IS_WINDOWS, reason="there, asyncio leaves such a socket to the garbage collector")
 @pytest.mark.parametrize("iterations", range(5))
-async def test_connection_that_arrives_while_the_port_closes_is_closed(serve: Serve, iterations: int) -> None:
-    async with serve() as served:
+async def test_connection_that_arrives_while_the_port_closes_is_closed(iterations: int) -> None:
+    async with serving() as served:
         (port,) = served.gateway.ports.values()
         with socket.create_connection((port.host, port.number)):
             for _iteration in range(iterations):
@@ -68,8 +68,8 @@ async def test_connection_that_arrives_while_the_port_closes_is_closed(serve: Se
     gc.collect()  # warns of a socket that was left open
 
 
-async def test_closed_port_closes_only_its_own_sockets(serve: Serve) -> None:
-    async with serve(node=None) as served:
+async def test_closed_port_closes_only_its_own_sockets() -> None:
+    async with serving(node=None) as served:
         ports = served.gateway.ports
 
         def open_at(node: str, names: str) -> Any:
@@ -89,10 +89,10 @@ async def test_closed_port_closes_only_its_own_sockets(serve: Serve) -> None:
 
 
 async def test_busy_port_is_retried_and_logged_once(
-    serve: Serve, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("helios_gateway.gateway._PORT_RETRY_S", 0.001)
-    async with serve(node=None) as served:
+    async with serving(node=None) as served:
         ports, opening, tries = served.gateway.ports, Port.open, 0
 
         async def open_at_the_fifth_try(port: Port) -> None:
@@ -109,10 +109,10 @@ async def test_busy_port_is_retried_and_logged_once(
     assert caplog.messages == ["no port for node4: it is in use"]
 
 
-async def test_gateway_stops_without_waiting_for_close_frames(serve: Serve) -> None:
+async def test_gateway_stops_without_waiting_for_close_frames() -> None:
     loop = asyncio.get_running_loop()
     async with aiohttp.ClientSession() as http:
-        async with serve() as served:
+        async with serving() as served:
             ws = await http.ws_connect(f"{served.url}/ws/cluster", headers=served.headers)
             await ws.receive_json(timeout=60)
             # One that never reads its close frame.

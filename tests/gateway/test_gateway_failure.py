@@ -6,11 +6,11 @@ import aiohttp
 import pytest
 
 from helios_gateway.backend import Notice
-from tests.gateway.served import Serve
+from tests.gateway.served import serving
 
 
-async def test_failed_task_is_logged_and_closes_all_sockets(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(speed=50.0) as served, await served.open() as ws:
+async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(speed=50.0) as served, await served.open() as ws:
         await ws.receive_json(timeout=60)
 
         def break_down(_: Notice) -> None:

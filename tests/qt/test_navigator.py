@@ -20,7 +20,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import events_of, written
 from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story, show
-from tests.qt.user import choose_action, click, press
+from tests.qt.user import choose_action, click, opened, press
 from tests.qt.window.steps import click_event
 from tests.support.waiting import until
 
@@ -347,8 +347,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 ) -> None:
     show(window.view, None)
     click(window.start_page.recording)
-    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(QFileDialog)))
-    dialog = next(dialog for dialog in window.findChildren(QFileDialog) if dialog.isVisible())
+    dialog = await opened(window, QFileDialog)
     path = tmp_path / "a.helios"
     path.write_bytes(b"")
     dialog.setDirectory(str(tmp_path))

@@ -5,6 +5,7 @@ for a user, and a control that is hidden, covered or disabled does not get them.
 """
 
 from pathlib import Path
+from typing import TypeVar
 
 from PySide6.QtCore import QModelIndex, QPoint, Qt
 from PySide6.QtGui import QAction, QKeySequence, QTextCursor
@@ -25,6 +26,9 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from tests.support.waiting import until
+
+W = TypeVar("W", bound=QWidget)
 LEFT = Qt.MouseButton.LeftButton
 RIGHT = Qt.MouseButton.RightButton
 NO_MODIFIER = Qt.KeyboardModifier.NoModifier
@@ -167,3 +171,9 @@ def answer(parent: QWidget, text: str) -> None:
     """Click a button of the message box that a widget has opened."""
     (box,) = (found for found in parent.findChildren(QMessageBox) if found.isVisible())
     click(next(button for button in box.buttons() if button.text().replace("&", "") == text))
+
+
+async def opened(parent: QWidget, kind: type[W]) -> W:
+    """Wait until a child of this kind, such as a dialog, is visible, and return it."""
+    await until(lambda: any(child.isVisible() for child in parent.findChildren(kind)))
+    return next(child for child in parent.findChildren(kind) if child.isVisible())

@@ -24,6 +24,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from tests.cli.scripted import STATUS, cluster_of, phase
 from tests.core.export.story import NS, START_NS, story, write_journal
+from tests.support.files import names_in
 from tests.support.waiting import until
 
 
@@ -42,10 +43,6 @@ async def run(
     if file_format is None:
         return await report(source, options, err=err)
     return await export(source, options, file_format, now_ns=lambda: START_NS, err=err)
-
-
-def names_in(folder: Path) -> list[str]:
-    return sorted(path.name for path in folder.iterdir())
 
 
 @pytest.fixture

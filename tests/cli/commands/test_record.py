@@ -23,16 +23,13 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
+from tests.support.files import names_in
 from tests.support.waiting import until
 from tests.systems import posix_files
 
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
     return await record(cluster, RecordOptions(path, for_s, **options), err)
-
-
-def names_in(folder: Path) -> list[str]:
-    return sorted(path.name for path in folder.iterdir())
 
 
 async def test_recording_is_one_file_with_manifest(tmp_path: Path, err: io.StringIO) -> None:

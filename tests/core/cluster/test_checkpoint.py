@@ -33,6 +33,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from tests.core.journal.life import without_completed
 from tests.examples import examples
 
 CAPTURES = sorted((Path(__file__).parents[2] / "fixtures/captures").glob("*.jsonl"))
@@ -53,14 +54,6 @@ def seen(capture: Path) -> Iterator[Observation]:
             at_ns = BEGIN_NS + number * NS + 1
             yield connection_observation("n1", 1, at_ns, ConnectionChange(Phase.BACKOFF, attempt=1))
             yield connection_observation("n1", 2, at_ns + 1, ConnectionChange(Phase.LIVE))
-
-
-def without_completed(state: ClusterState) -> ClusterState:
-    """Return the state without what a checkpoint leaves out: which event a pending event completes."""
-    recent = {
-        key: replace(known, event=replace(known.event, completes=None)) for key, known in state.pending_events.items()
-    }
-    return replace(state, pending_events=recent)
 
 
 def reported(events: tuple[Event, ...]) -> list[Event]:

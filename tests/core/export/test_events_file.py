@@ -22,6 +22,7 @@ from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError,
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from helios_desktop.core.timeline.row import Query
 from tests.core.export.story import NS, START_NS, frame, in_memory, write_journal
+from tests.support.files import names_in
 from tests.systems import posix_files
 
 EventsOf = Callable[..., list[Event]]
@@ -42,10 +43,6 @@ def write(
     source = events if isinstance(events, EventSource) else EventSource(None, in_memory(events), "Demo", dropped=3)
     wanted = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
     return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled).count
-
-
-def names_in(folder: Path) -> list[str]:
-    return sorted(path.name for path in folder.iterdir())
 
 
 @pytest.fixture

@@ -21,10 +21,10 @@ from helios_desktop.core.export.report_graphs import (
 )
 from helios_desktop.core.graphs.time_axis import AxisRange
 from helios_desktop.core.model.formatting import Clock
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.guide import GATEWAY, Guide
 from tests.guide_server import EXAMPLES
 
-NS = 1_000_000_000
 SPAN = (0, COLUMNS * NS)
 """One column per second."""
 NO_BREAKS = np.array([])

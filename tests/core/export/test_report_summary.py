@@ -11,9 +11,9 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.incidents.builders import incident_of
 
-NS = 1_000_000_000
 START_S = 1_800_000_000
 """2027-01-15 08:00:00 UTC"""
 END_S = 600

@@ -11,11 +11,10 @@ import pytest
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.scene import THREE, latency, peer, three_live
 from tests.core.export.reported import record
 from tests.examples import IS_FUZZING
-
-NS = 1_000_000_000
 
 
 def peak_bytes(path: Path, observations: int) -> int:

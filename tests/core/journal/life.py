@@ -146,3 +146,8 @@ def without_completed(state: ClusterState) -> ClusterState:
         key: replace(known, event=replace(known.event, completes=None)) for key, known in state.pending_events.items()
     }
     return replace(state, pending_events=recent)
+
+
+def without_pending(state: ClusterState) -> ClusterState:
+    """Return the state without pending events, because restored ones have lost what they complete."""
+    return replace(state, pending_events={})

@@ -1,25 +1,17 @@
 """Passwords and tokens of real sessions are in no journal, recording or log."""
 
-import asyncio
-import random
 import sqlite3
 import zlib
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing
-from functools import partial
 from pathlib import Path
 from typing import Final
 
 import pytest
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.writer_thread import Opening, RunInfo
-from helios_desktop.core.model.observation import Kind, Observation, Phase, connection_change
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.authenticator import Tokens
@@ -28,7 +20,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.core.journal.life import CREATOR
-from tests.support.waiting import until
+from tests.support.monitors import MonitorLog, recording_to
 from tests.tools.go_gateway.gateway import RealGateway
 
 WRONG_PASSWORD: Final = "quite-wrong-7316"
@@ -48,48 +40,14 @@ def secrets(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return found
 
 
-class Session:
-    """A recorded monitor, with ways to wait for its observations."""
-
-    def __init__(self, monitor: Monitor) -> None:
-        self.monitor = monitor
-        self.seen: list[Observation] = []
-        self._news = asyncio.Event()
-        self.until = partial(until, changed=self._news)
-        monitor.listen(self._see)
-
-    def frames(self) -> int:
-        """How many observations were received."""
-        return sum(one.kind is Kind.FRAME for one in self.seen)
-
-    def times_in(self, phase: Phase) -> int:
-        """How often a connection changed to this phase."""
-        changes = (connection_change(one) for one in self.seen if one.kind is Kind.CONNECTION)
-        return sum(change.phase is phase for change in changes)
-
-    def _see(self, observation: Observation, _events: object) -> None:
-        self.seen.append(observation)
-        self._news.set()
-
-
 @asynccontextmanager
-async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[Session]:
+async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[MonitorLog]:
     """Record a session with a log. Everything is written at the end."""
-    now_ns = make_clock()
     about = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
-    appender = JournalAppender(path, RunInfo(now_ns(), "test", FOLD_VERSION, about))
-    assert await appender.open() is Opening.RECORDING
-    monitor = Monitor(config, now_ns=now_ns, rng=random.Random(1), appender=appender)
-    session = Session(monitor)
     log = path.with_name("helios-desktop.log")
     with logging_to(log, "debug"):
-        watching = asyncio.create_task(monitor.run())
-        try:
+        async with recording_to(path, config, about) as session:
             yield session
-        finally:
-            watching.cancel()
-            await asyncio.wait({watching})
-            assert await monitor.close_recording() == 0
     assert "connection authenticating" in log.read_text("utf-8") or not config.credentials.has_login
 
 
@@ -143,7 +101,7 @@ async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secret
                     gateway.accounts.revoke(token)
                 gateway.drop()
             await session.until(lambda: session.times_in(Phase.LIVE) >= 4)
-            await session.until(lambda: any(one.kind is Kind.REST for one in session.seen))
+            await session.until(lambda: any(one.kind is Kind.REST for one in session.observations))
     assert len(secrets) >= 4
     save_all(journal, session.frames())
     assert files_with_any(tmp_path, [*secrets, "admin123"]) == []

@@ -14,14 +14,9 @@ from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, tidy_text
-from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from tests.core.journal.stream import NS, START_NS
-
-
-def notes_in(path: Path) -> list[Note]:
-    with JournalReader(path) as reader:
-        return reader.notes()
+from tests.support.files import notes_in
 
 
 @pytest.fixture

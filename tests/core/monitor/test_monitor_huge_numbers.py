@@ -14,9 +14,9 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.journal.events import event_row
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.timestamps import NS
 from tests.core.sources.helios.captured import captured_frames
 
-NS = 1_000_000_000
 GUIDE = (
     ("status", {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 9, "leader": "node1"}),
     ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": 6}),

@@ -1,17 +1,13 @@
 """Members of the demo cluster are added and removed, and connections to removed ones are closed."""
 
 import asyncio
-import random
 from contextlib import suppress
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from helios_gateway.demo.fault_client import DemoClient
+from tests.support.monitors import demo_client, demo_config, monitoring
 from tests.support.waiting import until
 
 
@@ -20,13 +16,8 @@ def _sessions() -> list[str]:
 
 
 async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() -> None:
-    async with embedded_gateway(seed=4, speed=20) as gateway:
-        credentials = Credentials(gateway.username, gateway.password)
-        address = parse_address(gateway.url)
-        config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
-        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
-        running = asyncio.create_task(monitor.run())
-        demo = DemoClient(gateway.url, gateway.username, gateway.password)
+    async with embedded_gateway(seed=4, speed=20) as gateway, monitoring(demo_config(gateway)) as monitor:
+        demo = demo_client(gateway)
         three = [f"session node{number}" for number in (1, 2, 3)]
         await until(lambda: len(monitor.state.nodes) == 3 and monitor.state.health.leader is not None)
         epochs = []
@@ -45,16 +36,13 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
             await until(lambda: _sessions() == three)
         # Otherwise the new process would be compared with the old one, for example with its commit index.
         assert epochs[1] > epochs[0]
-        running.cancel()
-        await asyncio.gather(running, return_exceptions=True)
 
 
 async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads() -> None:
     async with embedded_gateway(seed=4, speed=10) as gateway:
         credentials, address = Credentials(gateway.username, gateway.password), parse_address(gateway.url)
-        monitor = Monitor(ClusterConfig("Test", (address,), credentials), now_ns=make_clock(), rng=random.Random(1))
-        demo = DemoClient(gateway.url, gateway.username, gateway.password)
-        async with in_background(monitor.run(), "monitor"):
+        demo = demo_client(gateway)
+        async with monitoring(ClusterConfig("Test", (address,), credentials)) as monitor:
             await until(lambda: monitor.state.health.headline == "Healthy")
             assert _sessions() == [f"session {address.name}", "session node2", "session node3"]
             await demo.fault({"fault": "stop", "node": "node1"})

@@ -1,9 +1,7 @@
 """Connects to several gateways of one cluster, and polls those that send nothing."""
 
-import asyncio
-import random
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 
 import pytest
 
@@ -19,6 +17,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.monitors import monitoring
 from tests.support.waiting import until_state
 
 
@@ -34,17 +33,9 @@ async def served() -> AsyncIterator[tuple[Gateway, SimulatedCluster]]:
         yield gateway, cluster
 
 
-@asynccontextmanager
-async def watching(gateway: Gateway) -> AsyncIterator[Monitor]:
+def watching(gateway: Gateway) -> AbstractAsyncContextManager[Monitor]:
     addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
-    config = ClusterConfig("Test", addresses, Credentials("admin", "admin123"))
-    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
-    running = asyncio.create_task(monitor.run())
-    try:
-        yield monitor
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
+    return monitoring(ClusterConfig("Test", addresses, Credentials("admin", "admin123")))
 
 
 async def test_three_gateways_are_merged_and_one_can_stop() -> None:

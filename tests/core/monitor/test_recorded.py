@@ -20,13 +20,12 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from tests.support.monitors import demo_config
 from tests.support.waiting import until
 
 
 def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
-    address, credentials = parse_address(gateway.url), Credentials(gateway.username, gateway.password)
-    members = gateway.members()
-    return ClusterConfig("Test", (address,), credentials, follows_members=True, first_members=members, saved_id="test")
+    return replace(demo_config(gateway), name="Test", saved_id="test")
 
 
 def start(config: ClusterConfig, folder: Path, messages: list[str]) -> tuple["asyncio.Task[None]", list[Monitor]]:

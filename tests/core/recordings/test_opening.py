@@ -22,13 +22,13 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.journal.checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
 
-NS = 1_000_000_000
 BEGIN_NS = 1_800_000_000 * NS
 SECONDS = 3_000
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "http://a.example:8080\nhttp://b.example:8080"}

@@ -3,9 +3,7 @@
 So does reading the recording at any time, in any order.
 """
 
-import asyncio
 import random
-from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -13,28 +11,20 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
-from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.config.cluster_config import DemoError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
-from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from helios_gateway.demo.fault_client import DemoClient
 from tests.core.cluster.scene import keep
-from tests.support.waiting import until
+from tests.core.journal.life import without_pending
+from tests.support.monitors import MonitorLog, demo_client, demo_config, recording_to
 
 FAULTS = 8
 STORY = ("leader_change", "leader_lost", "state_change", "peer_change", "node_unreachable")
@@ -55,55 +45,24 @@ def random_fault(rng: random.Random) -> dict[str, object]:
     return rng.choice(faults)
 
 
-class RecordedDemo:
-    """The observations of a monitor, and their results."""
-
-    def __init__(self, monitor: Monitor) -> None:
-        self.monitor = monitor
-        self.observations: list[Observation] = []
-        self.events: list[Event] = []
-        self.states: list[ClusterState] = []
-        """Return the state after each observation."""
-        self._news = asyncio.Event()
-        self.until = partial(until, changed=self._news)
-        monitor.listen(self._see)
-
-    def has(self, event_type: str) -> bool:
-        """Return whether the event happened."""
-        return any(event.type == event_type for event in self.events)
-
-    def _see(self, observation: Observation, reported: Sequence[Event]) -> None:
-        self.observations.append(observation)
-        self.events.extend(reported)
-        self._news.set()
-
-
-async def recorded(path: Path) -> RecordedDemo:
+async def recorded(path: Path) -> MonitorLog:
     rng = random.Random(5)
-    async with embedded_gateway(seed=11, speed=10, has_random_faults=True) as gateway:
-        credentials = Credentials(gateway.username, gateway.password)
-        address, members = parse_address(gateway.url), gateway.members()
-        config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
-        now_ns = make_clock()
-        appender = JournalAppender(path, RunInfo(now_ns(), "test", FOLD_VERSION))
-        await appender.open()
-        recording = RecordedDemo(Monitor(config, now_ns=now_ns, rng=rng, appender=appender))
-        watching = asyncio.create_task(recording.monitor.run())
-        demo = DemoClient(gateway.url, gateway.username, gateway.password)
+    async with (
+        embedded_gateway(seed=11, speed=10, has_random_faults=True) as gateway,
+        recording_to(path, demo_config(gateway), {}) as recording,
+    ):
+        demo = demo_client(gateway)
         # Each run contains a new member and a stopped leader, whatever else happens.
-        await recording.until(lambda: recording.has("leader_change"))
+        await recording.until(lambda: recording.count("leader_change"))
         await demo.fault({"fault": "add"})
-        await recording.until(lambda: recording.has("peer_change"))
+        await recording.until(lambda: recording.count("peer_change"))
         await demo.fault({"fault": "stop", "node": recording.monitor.state.health.leader})
-        await recording.until(lambda: recording.has("leader_lost"))
+        await recording.until(lambda: recording.count("leader_lost"))
         for _ in range(FAULTS):
             with suppress(DemoError):  # not every fault is possible at any time
                 await demo.fault(random_fault(rng))
             enough = len(recording.observations) + 8
             await recording.until(partial(lambda count: len(recording.observations) > count, enough))
-        watching.cancel()
-        await asyncio.wait({watching})
-        assert await recording.monitor.close_recording() == 0
     return recording
 
 
@@ -116,10 +75,11 @@ async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, mon
     state = first_state(tmp_path / "demo.journal")
     book = SeriesStore()
     again: list[Event] = []
+    states: list[ClusterState] = []
     for observation in recording.observations:
         before = state
         state, reported = fold(before, observation)
-        recording.states.append(state)
+        states.append(state)
         book.add(before, state, observation)
         again.extend(reported)
     assert again == events
@@ -133,8 +93,8 @@ async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, mon
         assert replayed.values.tolist() == live.values.tolist()
     with JournalReader(tmp_path / "demo.journal") as reader:
         check_what_is_read(reader, recording)
-        check_instants(reader, recording)
-    await check_seeks(tmp_path / "demo.journal", recording)
+        check_instants(reader, states)
+    await check_seeks(tmp_path / "demo.journal", recording, states)
     missing = [kind for kind in STORY if not any(event.type == kind for event in events)]
     assert missing == []
 
@@ -145,7 +105,7 @@ def first_state(path: Path) -> ClusterState:
         return ClusterState(now_ns=reader.runs()[0].started_ns)
 
 
-def check_what_is_read(reader: JournalReader, recording: RecordedDemo) -> None:
+def check_what_is_read(reader: JournalReader, recording: MonitorLog) -> None:
     """Assert that the recording contains all observations and events, in order."""
     assert [observation for _seq, observation in reader.observations()] == recording.observations
     kept: list[Event] = []
@@ -155,16 +115,16 @@ def check_what_is_read(reader: JournalReader, recording: RecordedDemo) -> None:
     assert [reader.event(number) for number in numbers] == [replace(event, completes=None) for event in kept]
 
 
-def check_instants(reader: JournalReader, recording: RecordedDemo) -> None:
+def check_instants(reader: JournalReader, states: list[ClusterState]) -> None:
     """Assert that the state at any observation is the same as it was live."""
     rng = random.Random(7)
-    for seq in sorted(rng.sample(range(1, len(recording.states) + 1), 25)):
+    for seq in sorted(rng.sample(range(1, len(states) + 1), 25)):
         place = position_at(reader, seq)
         assert place.seq == seq
-        assert plain(place.projection.state) == plain(recording.states[seq - 1])
+        assert without_pending(place.projection.state) == without_pending(states[seq - 1])
 
 
-async def check_seeks(path: Path, recording: RecordedDemo) -> None:
+async def check_seeks(path: Path, recording: MonitorLog, states: list[ClusterState]) -> None:
     """Assert that the states are the same in any order, and at the end of the playback."""
     rng = random.Random(8)
     replay = await open_replay(path, recording.monitor.config)
@@ -173,14 +133,9 @@ async def check_seeks(path: Path, recording: RecordedDemo) -> None:
             at_ns = rng.randrange(replay.first_ns, replay.last_ns + 1)
             await replay.seek(at_ns)
             then = max(n for n, one in enumerate(recording.observations) if n == 0 or one.received_ns <= at_ns)
-            assert plain(replay.state) == plain(recording.states[then])
+            assert without_pending(replay.state) == without_pending(states[then])
         await replay.seek(rng.randrange(replay.first_ns, replay.last_ns))
         await replay.seek(replay.last_ns)
-        assert plain(replay.state) == plain(recording.states[-1])
+        assert without_pending(replay.state) == without_pending(states[-1])
     finally:
         await replay.close()
-
-
-def plain(state: ClusterState) -> ClusterState:
-    """Return the state without pending events, because restored ones have lost what they complete."""
-    return replace(state, pending_events={})

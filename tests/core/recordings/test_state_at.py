@@ -12,6 +12,7 @@ from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.state_at import EmptyError, position_at, restore_checkpoint, state_at
+from tests.core.journal.life import without_pending
 from tests.qt.recordings import begin, elect, go_on
 
 
@@ -30,10 +31,6 @@ async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pat
     return path, states
 
 
-def plain(state: ClusterState) -> ClusterState:
-    return replace(state, pending_events={})
-
-
 @pytest.mark.slow
 async def test_state_after_each_observation_equals_the_live_state(
     recorded: tuple[Path, list[ClusterState]],
@@ -44,8 +41,8 @@ async def test_state_after_each_observation_equals_the_live_state(
         for seq, state in enumerate(states, 1):
             place = position_at(reader, seq)
             assert (place.seq, place.run.id) == (seq, runs[0].id if seq < runs[1].first_seq else runs[1].id)
-            assert plain(place.projection.state) == plain(state)
-            assert plain(state_at(reader, place.run, seq)) == plain(state)
+            assert without_pending(place.projection.state) == without_pending(state)
+            assert without_pending(state_at(reader, place.run, seq)) == without_pending(state)
 
 
 async def test_known_state_is_the_starting_point(recorded: tuple[Path, list[ClusterState]]) -> None:
@@ -54,7 +51,7 @@ async def test_known_state_is_the_starting_point(recorded: tuple[Path, list[Clus
         run = reader.runs()[0]
         last = reader.runs()[1].first_seq - 1
         known = (states[3], 4)
-        assert plain(state_at(reader, run, last, known)) == plain(states[last - 1])
+        assert without_pending(state_at(reader, run, last, known)) == without_pending(states[last - 1])
 
 
 async def test_checkpoints_of_another_fold_version_are_used(
@@ -65,13 +62,13 @@ async def test_checkpoints_of_another_fold_version_are_used(
     with JournalReader(path) as reader:
         last = reader.runs()[1].first_seq - 1
         assert restore_checkpoint(reader, reader.runs()[0], last) is not None
-        assert plain(position_at(reader, last).projection.state) == plain(states[last - 1])
+        assert without_pending(position_at(reader, last).projection.state) == without_pending(states[last - 1])
 
 
 async def test_position_before_the_first_observation_is_the_first(recorded: tuple[Path, list[ClusterState]]) -> None:
     path, states = recorded
     with JournalReader(path) as reader:
-        assert plain(position_at(reader, 0).projection.state) == plain(states[0])
+        assert without_pending(position_at(reader, 0).projection.state) == without_pending(states[0])
 
 
 async def test_event_numbers_continue_those_of_the_journal(

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
     InstantError,
@@ -18,8 +19,6 @@ from helios_desktop.core.recordings.time_arguments import (
     resolve,
 )
 from tests.systems import sets_time_zone
-
-NS = 1_000_000_000
 
 
 def at(text: str) -> int:

@@ -1,9 +1,7 @@
 """Invalid, forged and used tokens are rejected, and guesses of passwords are limited."""
 
 import asyncio
-import base64
 import hashlib
-import hmac
 import json
 from pathlib import Path
 from typing import Any
@@ -13,69 +11,9 @@ import pytest
 from tests.e2e.attacks.process import GatewayProcess, size
 from tests.e2e.attacks.wire import Head, connected, fields
 from tests.e2e.attacks.witness import attacked
+from tests.support.tokens import forgeries
 
 pytestmark = pytest.mark.slow
-
-
-def encoded(part: Any) -> str:
-    """A part of a token."""
-    data = part if isinstance(part, bytes) else json.dumps(part).encode()
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-def decoded(part: str) -> dict[str, Any]:
-    """What a part says."""
-    result: dict[str, Any] = json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4)))
-    return result
-
-
-def signed(head: dict[str, Any], claims: dict[str, Any], key: bytes = b"secret", kind: str = "sha256") -> str:
-    """A token that somebody made who does not know the key."""
-    text = f"{encoded(head)}.{encoded(claims)}"
-    return f"{text}.{encoded(hmac.new(key, text.encode(), kind).digest())}"
-
-
-def forgeries(token: str) -> dict[str, str]:
-    """What can be made of a good one."""
-    first, second, third = token.split(".")
-    head, claims = decoded(first), decoded(second)
-    later = {**claims, "exp": claims["exp"] + 10**6}
-    signature = base64.urlsafe_b64decode(third + "=" * (-len(third) % 4))
-    public = b"-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE\n-----END PUBLIC KEY-----\n"
-    made = {
-        "empty signature": f"{first}.{second}.",
-        "no signature": f"{first}.{second}",
-        "only a head": first,
-        "cut by one": token[:-1],
-        "cut in half": token[: len(token) // 2],
-        "one more": token + "A",
-        "twice": f"{token}.{token}",
-        "flipped": f"{first}.{second}.{encoded(bytes((signature[0] ^ 1,)) + signature[1:])}",
-        "later": f"{first}.{encoded(later)}.{third}",
-        "another user": f"{first}.{encoded({**claims, 'sub': 'root'})}.{third}",
-        "other kid": signed({**head, "kid": "other"}, claims),
-        "no kid": signed({name: value for name, value in head.items() if name != "kid"}, claims),
-        "kid of a file": signed({**head, "kid": "../../../../dev/null"}, claims, b""),
-        "kid of a wrong type": signed({**head, "kid": {"a": 1}}, claims),
-        "empty key": signed(head, claims, b""),
-        "kid as key": signed(head, claims, str(head.get("kid", "")).encode()),
-        "HS512": signed({**head, "alg": "HS512"}, claims, kind="sha512"),
-        "RS256": signed({**head, "alg": "RS256"}, claims, public),
-        "public key as secret": signed(head, claims, public),
-        "jwk in the head": signed({**head, "jwk": {"kty": "oct", "k": encoded(b"secret")}}, claims),
-        "jku in the head": signed({**head, "jku": "http://127.0.0.1:1/keys"}, claims),
-        "crit": signed({**head, "crit": ["exp"]}, claims),
-        "claims that are a list": f"{first}.{encoded([claims])}.{third}",
-        "claims of wrong types": signed(head, {name: [value] for name, value in claims.items()}),
-        "deep": f"{first}.{encoded(b'[' * 1_500)}.{third}",
-        "huge": "A" * 6_000,
-        "no token": "x",
-        "dots": "....",
-        "bytes": "%00%ff",
-    }
-    for name in ("none", "None", "NONE", "nOnE", ""):
-        made[f"alg {name!r}"] = f"{encoded({**head, 'alg': name})}.{second}."
-    return made
 
 
 async def asked(gateway: GatewayProcess, target: str, token: str, method: str = "GET", body: bytes = b"") -> Head:

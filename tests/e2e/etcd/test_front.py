@@ -1,6 +1,5 @@
 """A real cluster behind `etcd gateway`, which is a TCP load balancer, and behind `etcd grpc-proxy`."""
 
-import random
 import socket
 import subprocess
 from collections.abc import AsyncIterator, Callable
@@ -12,13 +11,13 @@ import pytest
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.members import MemberFinder
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port
+from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -41,7 +40,7 @@ async def through(front: tuple[str, ...], cluster: Cluster) -> AsyncIterator[tup
     port, endpoints = free_port(), ",".join(f"127.0.0.1:{member.port}" for member in cluster.members.values())
     command = [ETCD, *front, f"--endpoints={endpoints}", f"--listen-addr=127.0.0.1:{port}"]
     config = ClusterConfig("Test", (parse_address(f"etcd://127.0.0.1:{port}"),), Credentials())
-    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+    monitor = live_monitor(config)
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:  # noqa: ASYNC220 - it does not wait
         try:
             await until(lambda: is_open(port))

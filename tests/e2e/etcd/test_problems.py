@@ -1,10 +1,8 @@
 """What needs attention although all members of a real etcd cluster run, and what the monitor says about it."""
 
-import asyncio
 import base64
 import datetime as dt
 import io
-import random
 import re
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -25,8 +23,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.session import EtcdSession
 from tests.e2e.etcd.cluster import Certificates, Cluster
+from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -41,20 +41,17 @@ async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterat
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
     config = ClusterConfig("Test", addresses, Credentials(), tls=files or Tls())
-    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+    monitor = live_monitor(config)
     incidents: list[Incident] = []
 
     def on_events(_observation: Observation, events: tuple[Event, ...]) -> None:
         incidents.extend(event.body for event in events if isinstance(event.body, Incident))
 
     monitor.listen(on_events)
-    running = asyncio.create_task(monitor.run())
     try:
-        yield monitor, incidents
+        async with in_background(monitor.run(), "monitor"):
+            yield monitor, incidents
     finally:
-        running.cancel()
-        await asyncio.wait({running})
-        assert running.cancelled() or running.exception() is None
         # pytest shows this if the test fails.
         print(monitor.state.health.text, *(incident.text() for incident in incidents), sep="\n")
 

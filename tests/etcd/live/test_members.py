@@ -1,17 +1,14 @@
 """At which address the members of a list are watched."""
 
-import random
-
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
 from tests.etcd.live.fake_member import FakeMember, status_of, watching
+from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.usefixtures("short_periods")
@@ -69,7 +66,7 @@ async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_ne
     first.members = {2: ["http://127.0.0.1:2", CLOSED], 3: ["http://127.0.0.1:2"]}
     async with first.serving(), FakeMember(number=2).serving() as second:
         config = ClusterConfig("Test", (first.endpoint().address,), Credentials())
-        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+        monitor = live_monitor(config)
 
         def phases() -> dict[str, Phase]:
             return {one.name: one.connection.phase for one in monitor.state.observers.values() if one.node == "n2"}

@@ -1,8 +1,6 @@
 """Access tokens, refresh tokens and the revocation of sessions, with a fake clock."""
 
 import asyncio
-import base64
-import json
 import logging
 from dataclasses import dataclass, field
 from typing import Any
@@ -18,6 +16,7 @@ from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Account, AccountRole
 from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionState, TokenLifetimes
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
+from tests.support.tokens import encoded
 
 LIFETIMES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)
 
@@ -191,11 +190,6 @@ async def test_refresh_token_expires(auth: AuthService, clock: SecondsClock) -> 
     assert refreshed(auth, answer) is None
     await log_in(auth)
     assert auth.check(answer.token) is None
-
-
-def encoded(part: Any) -> str:
-    raw = part if isinstance(part, bytes) else json.dumps(part).encode()
-    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
 
 
 @pytest.mark.parametrize(

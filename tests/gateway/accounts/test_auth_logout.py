@@ -17,7 +17,7 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 from tests.systems import removes_open_file
 
 SECRET = "correct horse"
@@ -88,8 +88,8 @@ async def is_well(socket: aiohttp.ClientWebSocketResponse[bool], served: Served)
 
 
 @pytest.mark.parametrize("path", ["/api/v1/auth/logout", "/api/auth/logout"])
-async def test_logout_closes_its_sockets_immediately(serve: Serve, path: str) -> None:
-    async with serve(limits=Limits(sweep_s=3600)) as served:
+async def test_logout_closes_its_sockets_immediately(path: str) -> None:
+    async with serving(limits=Limits(sweep_s=3600)) as served:
         other = await served.open(autoclose=False)
         await served.log_in()
         sockets = [await served.open(autoclose=False) for _ in range(2)]
@@ -167,8 +167,8 @@ async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: Ser
     assert served.gateway.metrics.logins["reused"] == 1
 
 
-async def test_refresh_keeps_the_socket_open_until_the_token_expires(serve: Serve) -> None:
-    async with serve(lifetimes=TokenLifetimes(life_s=60)) as served:
+async def test_refresh_keeps_the_socket_open_until_the_token_expires() -> None:
+    async with serving(lifetimes=TokenLifetimes(life_s=60)) as served:
         socket = await served.open(autoclose=False)
         served.clock.now_ns += 50 * 10**9
         status, _ = await ask(served, "POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
@@ -184,13 +184,11 @@ async def test_refresh_keeps_the_socket_open_until_the_token_expires(serve: Serv
     [("role", "ada", "user"), ("disable", "ada"), ("passwd", "ada")],
     ids=["another role", "disabled", "another password"],
 )
-async def test_changed_account_loses_its_sockets(
-    serve: Serve, file: AccountFile, command: Command, change: tuple[str, ...]
-) -> None:
+async def test_changed_account_loses_its_sockets(file: AccountFile, command: Command, change: tuple[str, ...]) -> None:
     command("add", "ada", "--role", "admin")
     command("add", "bob", "--role", "admin")
     file.load()
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         await served.log_in("bob", SECRET)
         other = await served.open(autoclose=False)
         await served.log_in("ada", SECRET)
@@ -201,22 +199,20 @@ async def test_changed_account_loses_its_sockets(
         assert (await ask(served, "GET", "/admin/cluster/status", headers=served.headers))[0] == 401
 
 
-async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(
-    serve: Serve, file: AccountFile, command: Command
-) -> None:
+async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(file: AccountFile, command: Command) -> None:
     command("add", "ada")
     command("add", "bob")
     command("disable", "bob")
     file.load()
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         for name, password in (("ada", SECRET + "x"), ("bob", SECRET), ("eve", SECRET)):
             body = {"username": name, "password": password}
             assert await ask(served, "POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         assert served.gateway.metrics.logins == {"wrong": 2, "disabled": 1}
 
 
-async def test_first_account_revokes_demo_sessions(serve: Serve, file: AccountFile, command: Command) -> None:
-    async with serve(accounts=DemoOrStoredAccounts(file)) as served:
+async def test_first_account_revokes_demo_sessions(file: AccountFile, command: Command) -> None:
+    async with serving(accounts=DemoOrStoredAccounts(file)) as served:
         socket = await served.open(autoclose=False)
         command("add", "admin", "--role", "admin")
         assert await end_of(socket) == REVOKED
@@ -227,11 +223,11 @@ async def test_first_account_revokes_demo_sessions(serve: Serve, file: AccountFi
 
 
 async def test_hashing_a_password_does_not_block_the_gateway(
-    serve: Serve, file: AccountFile, command: Command, passwords: Held
+    file: AccountFile, command: Command, passwords: Held
 ) -> None:
     command("add", "ada", "--role", "admin")
     file.load()
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         await served.log_in("ada", SECRET)
         socket = await served.open()
         passwords.may_go.clear()
@@ -245,11 +241,11 @@ async def test_hashing_a_password_does_not_block_the_gateway(
 
 @removes_open_file
 async def test_unreadable_accounts_return_503(
-    serve: Serve, file: AccountFile, command: Command, caplog: pytest.LogCaptureFixture
+    file: AccountFile, command: Command, caplog: pytest.LogCaptureFixture
 ) -> None:
     command("add", "ada")
     file.load()
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         file.path.rename(file.path.with_name("aside"))
         body = {"username": "ada", "password": SECRET}
         async with served.http.post(f"{served.url}/api/auth/login", json=body) as answer:
@@ -260,12 +256,12 @@ async def test_unreadable_accounts_return_503(
 
 
 async def test_login_secrets_are_not_logged(
-    serve: Serve, file: AccountFile, command: Command, caplog: pytest.LogCaptureFixture
+    file: AccountFile, command: Command, caplog: pytest.LogCaptureFixture
 ) -> None:
     command("add", "ada", "--role", "admin")
     file.load()
     caplog.set_level(logging.DEBUG)
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         result = await served.log_in("ada", SECRET)
         typed_as_name = {"username": "the real passphrase", "password": "the real passphrase"}
         await ask(served, "POST", "/api/auth/login", json=typed_as_name)
@@ -280,11 +276,11 @@ async def test_login_secrets_are_not_logged(
     assert [secret for secret in secrets if secret in caplog.text] == []
 
 
-async def test_granted_admin_role_allows_access(serve: Serve, file: AccountFile, command: Command) -> None:
+async def test_granted_admin_role_allows_access(file: AccountFile, command: Command) -> None:
     command("add", "ada")
     file.load()
     assert file.find("ada") is not None
-    async with serve(accounts=file, is_logged_in=False) as served:
+    async with serving(accounts=file, is_logged_in=False) as served:
         await served.log_in("ada", SECRET)
         with pytest.raises(aiohttp.WSServerHandshakeError) as refused:
             await served.open()

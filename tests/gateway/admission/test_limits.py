@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.limits import Limits
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.gateway.served import SLOW, Serve
+from tests.gateway.served import SLOW, serving
 from tests.support.waiting import until
 
 
-async def test_socket_limit_per_user_does_not_affect_others(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
+async def test_socket_limit_per_user_does_not_affect_others(caplog: pytest.LogCaptureFixture) -> None:
     limits = replace(SLOW, sockets_per_user=2)
-    async with serve(limits=limits, readonly_may_watch=True) as served:
+    async with serving(limits=limits, readonly_may_watch=True) as served:
         async with await served.open() as first:
             async with witness(served):
                 status, body, wait_s = await upgrade(served)
@@ -38,8 +38,8 @@ async def test_socket_limit_per_user_does_not_affect_others(serve: Serve, caplog
     assert logged(caplog, "admin at 127.0.0.1: the user has 2 open sockets") >= 1
 
 
-async def test_total_socket_limit_does_not_affect_http(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(limits=replace(SLOW, sockets=1)) as served:
+async def test_total_socket_limit_does_not_affect_http(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, sockets=1)) as served:
         async with witness(served):
             assert await upgrade(served) == (503, "All 1 sockets are in use: try again in 5 s\n", "5")
             url = f"{served.url}/admin/cluster/status"
@@ -49,11 +49,9 @@ async def test_total_socket_limit_does_not_affect_http(serve: Serve, caplog: pyt
     assert logged(caplog, "all 1 sockets are in use") == 1
 
 
-async def test_new_sockets_are_rate_limited_per_user_and_address(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_new_sockets_are_rate_limited_per_user_and_address(caplog: pytest.LogCaptureFixture) -> None:
     limits = replace(SLOW, upgrades_per_s=0.01, upgrades_burst=3)
-    async with serve(limits=limits, is_proxied=True, readonly_may_watch=True) as served:
+    async with serving(limits=limits, is_proxied=True, readonly_may_watch=True) as served:
         async with witness(served):
             for last in range(2):
                 assert (await upgrade(served, f"192.0.2.{last}"))[0] == 101
@@ -69,18 +67,16 @@ async def test_new_sockets_are_rate_limited_per_user_and_address(
     assert logged(caplog, "admin at 192.0.2.9: too many new sockets") == 1
 
 
-async def test_new_sockets_of_an_address_are_counted_for_all_users(serve: Serve) -> None:
+async def test_new_sockets_of_an_address_are_counted_for_all_users() -> None:
     limits = replace(SLOW, upgrades_per_s=0.01, upgrades_burst=2)
-    async with serve(limits=limits, readonly_may_watch=True) as served:
+    async with serving(limits=limits, readonly_may_watch=True) as served:
         assert (await upgrade(served))[0] == 101
         await served.log_in("viewer", "viewer123")
         assert [(await upgrade(served))[0] for _ in range(2)] == [101, 429]
 
 
-async def test_connection_rate_limit_responds_before_the_request(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with serve(limits=replace(SLOW, connects_per_s=0.01, connects_burst=5)) as served:
+async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, connects_per_s=0.01, connects_burst=5)) as served:
         port = served.gateway.ports["node1"].number
         async with witness(served):
             # The session has one: that of its login became the socket.
@@ -98,9 +94,9 @@ async def test_connection_rate_limit_responds_before_the_request(
 @pytest.mark.parametrize("is_reset", [True, False])
 @pytest.mark.parametrize("limits", [replace(SLOW, connects_per_s=SELDOM_PER_S, connects_burst=2), SLOW])
 async def test_client_that_disconnects_before_accept_leaves_nothing(
-    serve: Serve, caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
+    caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
 ) -> None:
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         async with witness(served):
             for _ in range(50):
                 with socket.create_connection(("127.0.0.1", served.gateway.ports["node1"].number)) as gone:
@@ -109,16 +105,16 @@ async def test_client_that_disconnects_before_accept_leaves_nothing(
     assert not [record for record in caplog.records if record.levelno >= logging.ERROR]
 
 
-async def test_proxy_connections_are_not_limited_per_address(serve: Serve) -> None:
+async def test_proxy_connections_are_not_limited_per_address() -> None:
     limits = replace(SLOW, connects_per_s=0.01, connects_burst=2)
-    async with serve(limits=limits, is_proxied=True) as served:
+    async with serving(limits=limits, is_proxied=True) as served:
         port = served.gateway.ports["node1"].number
         for _ in range(10):
             assert b" 404 " in await raw(port, ASK)
 
 
-async def test_connection_limit_returns_503_with_retry_after(serve: Serve) -> None:
-    async with serve(limits=replace(SLOW, connections=1)) as served:
+async def test_connection_limit_returns_503_with_retry_after() -> None:
+    async with serving(limits=replace(SLOW, connections=1)) as served:
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
         whole = [answer for answer in answers if isinstance(answer, bytes) and answer]
@@ -129,8 +125,8 @@ async def test_connection_limit_returns_503_with_retry_after(serve: Serve) -> No
         assert len(served.gateway.client_limits.connections) == 1
 
 
-async def test_one_address_cannot_use_all_connections(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(limits=replace(SLOW, connections_per_address=3)) as served:
+async def test_one_address_cannot_use_all_connections(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, connections_per_address=3)) as served:
         connections, port = served.gateway.client_limits.connections, served.gateway.ports["node1"].number
         await until(lambda: len(connections) == 1)
         idle = [(await asyncio.open_connection("127.0.0.1", port))[1] for _ in range(2)]

@@ -16,11 +16,11 @@ from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
-from tests.gateway.served import SLOW, Serve
+from tests.gateway.served import SLOW, serving
 
 
-async def test_wrong_passwords_cause_a_wait_with_retry_after(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(limits=replace(SLOW, login_free=2, login_wait_s=1000.0), is_proxied=True) as served:
+async def test_wrong_passwords_cause_a_wait_with_retry_after(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, login_free=2, login_wait_s=1000.0), is_proxied=True) as served:
         async with witness(served):
             for _ in range(3):
                 assert (await log_in(served, "nobody", "geheim", "192.0.2.1"))[0] == 401
@@ -36,8 +36,8 @@ async def test_wrong_passwords_cause_a_wait_with_retry_after(serve: Serve, caplo
     assert 1 <= logged(caplog, "192.0.2.1: a login was rejected after wrong passwords") <= 3
 
 
-async def test_correct_password_after_the_wait_resets_the_backoff(serve: Serve) -> None:
-    async with serve(limits=replace(SLOW, login_free=1, login_wait_s=100.0)) as served:
+async def test_correct_password_after_the_wait_resets_the_backoff() -> None:
+    async with serving(limits=replace(SLOW, login_free=1, login_wait_s=100.0)) as served:
         served.gateway.client_limits.login_throttle._now_s = clock = SecondsClock(served.gateway.client_limits.now_s())
         for _ in range(2):
             assert (await log_in(served, "admin", "geheim"))[0] == 401
@@ -48,7 +48,7 @@ async def test_correct_password_after_the_wait_resets_the_backoff(serve: Serve) 
         assert (await log_in(served, "admin", "admin123"))[0] == 200
 
 
-async def test_strangers_cannot_lock_a_user_out_after_a_restart(serve: Serve, tmp_path: Path) -> None:
+async def test_strangers_cannot_lock_a_user_out_after_a_restart(tmp_path: Path) -> None:
     database = AccountDatabase(tmp_path / "accounts.sqlite")
     passwords = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
     database.add("ada", passwords.hash("correct horse"), AccountRole.ADMIN)
@@ -57,7 +57,7 @@ async def test_strangers_cannot_lock_a_user_out_after_a_restart(serve: Serve, tm
     for is_restarted in (False, True):
         file = AccountFile(database.path, passwords)
         file.load()
-        async with serve(limits=limits, is_proxied=True, accounts=file, is_logged_in=False) as served:
+        async with serving(limits=limits, is_proxied=True, accounts=file, is_logged_in=False) as served:
             if not is_restarted:
                 assert (await log_in(served, "ada", "correct horse", "198.51.100.7"))[0] == 200
             # One attacker cannot even lock out a user at a new address.
@@ -72,9 +72,9 @@ async def test_strangers_cannot_lock_a_user_out_after_a_restart(serve: Serve, tm
         file.close()
 
 
-async def test_successful_login_lifts_the_wait_for_that_user_only(serve: Serve) -> None:
+async def test_successful_login_lifts_the_wait_for_that_user_only() -> None:
     limits = replace(SLOW, login_free=2, login_wait_s=1000.0)
-    async with serve(limits=limits, is_proxied=True, is_logged_in=False) as served:
+    async with serving(limits=limits, is_proxied=True, is_logged_in=False) as served:
         # An attacker with an account of its own logs in after each guess.
         statuses = []
         for _ in range(5):
@@ -108,8 +108,8 @@ async def test_login_from_a_known_address_does_not_queue_behind_strangers() -> N
     await asyncio.gather(*strangers)
 
 
-async def test_login_rate_limit_applies_to_correct_passwords(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(limits=replace(SLOW, logins_per_s=0.01, logins_burst=2), is_proxied=True) as served:
+async def test_login_rate_limit_applies_to_correct_passwords(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, logins_per_s=0.01, logins_burst=2), is_proxied=True) as served:
         answers = [await log_in(served, "admin", "admin123", "192.0.2.1") for _ in range(3)]
         assert [status for status, _, _ in answers] == [200, 200, 429]
         assert answers[-1][1:] == ('{"error":"Too many logins: try again in 100 s"}\n', "100")
@@ -118,8 +118,8 @@ async def test_login_rate_limit_applies_to_correct_passwords(serve: Serve, caplo
     assert logged(caplog, "192.0.2.1: too many logins") == 1
 
 
-async def test_concurrent_guesses_are_limited_like_sequential_ones(serve: Serve) -> None:
-    async with serve(limits=replace(SLOW, login_free=3, login_wait_s=1000.0)) as served:
+async def test_concurrent_guesses_are_limited_like_sequential_ones() -> None:
+    async with serving(limits=replace(SLOW, login_free=3, login_wait_s=1000.0)) as served:
         answers = await asyncio.gather(*(log_in(served, "admin", "geheim") for _ in range(60)))
         statuses = Counter(status for status, _, _ in answers)
         assert set(statuses) == {401, 429}

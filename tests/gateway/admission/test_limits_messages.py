@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import SLOW, Serve, Served
+from tests.gateway.served import SLOW, Served, serving
 from tests.support.waiting import until
 
 
-async def test_message_rate_limit_sends_errors_then_closes(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
+async def test_message_rate_limit_sends_errors_then_closes(caplog: pytest.LogCaptureFixture) -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=10)
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         async with await served.open() as ws:
             async with witness(served):
                 await ws.receive_json(timeout=60)
@@ -36,9 +36,9 @@ async def test_message_rate_limit_sends_errors_then_closes(serve: Serve, caplog:
 
 
 @pytest.mark.parametrize("kind", ["ping", "pong"])
-async def test_native_pings_and_pongs_count_as_messages(serve: Serve, kind: str) -> None:
+async def test_native_pings_and_pongs_count_as_messages(kind: str) -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3)
-    async with serve(limits=limits) as served, await served.open(autoping=False) as ws:
+    async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         for _ in range(7):
             await (ws.ping() if kind == "ping" else ws.pong())
         pongs = 0
@@ -49,9 +49,9 @@ async def test_native_pings_and_pongs_count_as_messages(serve: Serve, kind: str)
         assert ws.close_code == 4429
 
 
-async def test_fragments_count_as_messages(serve: Serve) -> None:
+async def test_fragments_count_as_messages() -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3)
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         with await RawSocket.open(served) as ws:
             await ws.send(0x01, b"")
             for _ in range(6):
@@ -61,9 +61,9 @@ async def test_fragments_count_as_messages(serve: Serve) -> None:
             assert messages[-1]["data"]["error"].endswith("the connection is closed")
 
 
-async def test_flood_is_not_parsed_after_the_close_frame(serve: Serve) -> None:
+async def test_flood_is_not_parsed_after_the_close_frame() -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         with await RawSocket.open(served) as ws:
             # The last one is invalid, but is not parsed any more.
             for first in (*[0x89] * 7, 0x8F):
@@ -77,9 +77,9 @@ async def test_flood_is_not_parsed_after_the_close_frame(serve: Serve) -> None:
                 assert await ws.reader.read() == b""
 
 
-async def test_flood_during_the_closing_handshake_is_not_parsed(serve: Serve) -> None:
+async def test_flood_during_the_closing_handshake_is_not_parsed() -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         with await RawSocket.open(served) as ws:
             async with served.http.post(f"{served.url}/api/auth/logout", headers=served.headers) as answer:
                 assert answer.status == 200
@@ -97,20 +97,18 @@ async def test_flood_during_the_closing_handshake_is_not_parsed(serve: Serve) ->
             assert served.gateway.metrics.closed == {4403: 1}
 
 
-async def test_messages_within_the_rate_get_no_error(serve: Serve) -> None:
+async def test_messages_within_the_rate_get_no_error() -> None:
     limits = replace(SLOW, messages_per_s=1e6, messages_burst=1)
-    async with serve(limits=limits) as served, await served.open() as ws:
+    async with serving(limits=limits) as served, await served.open() as ws:
         await ws.receive_json(timeout=60)
         for _ in range(200):
             await ws.send_str('{"type":"ping"}')
             assert (await ws.receive_json(timeout=60))["type"] == "pong"
 
 
-async def test_subscription_rate_limit_keeps_the_last_subscription(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytest.LogCaptureFixture) -> None:
     limits = replace(SLOW, subscribes_per_s=SELDOM_PER_S, subscribes_burst=2)
-    async with serve(limits=limits) as served:
+    async with serving(limits=limits) as served:
         async with await served.open() as ws:
             async with witness(served):
                 await ws.receive_json(timeout=60)
@@ -175,8 +173,8 @@ async def test_undocumented_messages_are_rejected_and_counted(served: Served, fr
         assert (await ws.receive_json(timeout=60))["type"] == "pong"
 
 
-async def test_repeated_malformed_messages_close_the_socket(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
-    async with serve(limits=replace(SLOW, malformed_per_s=SELDOM_PER_S, malformed_burst=3)) as served:
+async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, malformed_per_s=SELDOM_PER_S, malformed_burst=3)) as served:
         async with await served.open() as ws:
             async with witness(served):
                 for _ in range(4):

@@ -17,14 +17,12 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.gateway.served import SLOW, Serve, Served
+from tests.gateway.served import SLOW, Served, serving
 from tests.support.waiting import until
 
 
-async def test_slow_and_large_requests_are_rejected_counted_and_logged(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with serve(limits=replace(SLOW, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
+async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=replace(SLOW, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
         port = served.gateway.ports["node1"].number
         head = b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n"
         async with witness(served):
@@ -50,9 +48,9 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(
 )
 @pytest.mark.parametrize("is_pipelined", [True, False])
 async def test_every_request_header_on_a_connection_has_the_same_time_limit(
-    serve: Serve, before: bytes, *, is_pipelined: bool
+    before: bytes, *, is_pipelined: bool
 ) -> None:
-    async with serve(limits=replace(SLOW, header_s=0.2), is_logged_in=False) as served:
+    async with serving(limits=replace(SLOW, header_s=0.2), is_logged_in=False) as served:
         port = served.gateway.ports["node1"].number
         idle_reader, idle = await asyncio.open_connection("127.0.0.1", port)
         idle.write(before or ASK.replace(b"close", b"keep-alive"))
@@ -191,17 +189,17 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
     ],
 )
 async def test_client_address_behind_a_proxy_is_the_last_forwarded_one(
-    serve: Serve, caplog: pytest.LogCaptureFixture, chain: str, counted: str
+    caplog: pytest.LogCaptureFixture, chain: str, counted: str
 ) -> None:
-    async with serve(limits=replace(SLOW, upgrades_burst=1, upgrades_per_s=SELDOM_PER_S), is_proxied=True) as served:
+    async with serving(limits=replace(SLOW, upgrades_burst=1, upgrades_per_s=SELDOM_PER_S), is_proxied=True) as served:
         assert [(await upgrade(served, chain))[0] for _ in range(2)] == [101, 429]
     assert logged(caplog, f"admin at {counted}: too many new sockets") == 1
 
 
 @pytest.mark.parametrize("is_proxied", [True, False])
 @pytest.mark.parametrize("address", ["192.0.2.1", "127.0.0.1", "geheim", ""])
-async def test_faults_through_a_proxy_are_rejected(serve: Serve, address: str, *, is_proxied: bool) -> None:
-    async with serve(limits=SLOW, is_proxied=is_proxied) as served:
+async def test_faults_through_a_proxy_are_rejected(address: str, *, is_proxied: bool) -> None:
+    async with serving(limits=SLOW, is_proxied=is_proxied) as served:
         served.headers["X-Forwarded-For"] = address
         async with served.http.post(
             f"{served.url}/api/demo/faults", json={"fault": "stop", "node": "node1"}, headers=served.headers
@@ -210,8 +208,8 @@ async def test_faults_through_a_proxy_are_rejected(serve: Serve, address: str, *
         assert served.gateway.cluster.is_running("node1")
 
 
-async def test_behind_a_proxy_no_client_counts_as_local(serve: Serve) -> None:
-    async with serve(limits=SLOW, is_proxied=True) as served:
+async def test_behind_a_proxy_no_client_counts_as_local() -> None:
+    async with serving(limits=SLOW, is_proxied=True) as served:
         url, fault = f"{served.url}/api/demo/faults", {"fault": "stop", "node": "node1"}
         # Some proxies add no header.
         async with served.http.post(url, json=fault, headers=served.headers) as answer:
@@ -255,15 +253,15 @@ def test_forwarded_address_is_ignored_without_a_proxy() -> None:
     assert sites.reject_proxy(request) is not None
 
 
-async def test_allowed_host_is_accepted(serve: Serve) -> None:
-    async with serve(allowed_hosts=["Gateway.example"]) as served:
+async def test_allowed_host_is_accepted() -> None:
+    async with serving(allowed_hosts=["Gateway.example"]) as served:
         headers = served.headers | {"Host": "gateway.example:8080"}
         async with served.http.get(f"{served.url}/admin/cluster/status", headers=headers) as answer:
             assert answer.status == 200
 
 
-async def test_readonly_users_can_watch_but_not_inject_faults(serve: Serve) -> None:
-    async with serve(readonly_may_watch=True) as served:
+async def test_readonly_users_can_watch_but_not_inject_faults() -> None:
+    async with serving(readonly_may_watch=True) as served:
         await served.log_in("viewer", "viewer123")
         async with await served.open() as ws:
             assert (await ws.receive_json(timeout=60))["type"] == "status"
@@ -275,8 +273,8 @@ async def test_readonly_users_can_watch_but_not_inject_faults(serve: Serve) -> N
 
 
 @pytest.mark.slow
-async def test_one_user_can_open_500_sockets_quickly(serve: Serve) -> None:
-    async with serve(limits=SLOW) as served:
+async def test_one_user_can_open_500_sockets_quickly() -> None:
+    async with serving(limits=SLOW) as served:
         url = f"{served.url}/ws/cluster"
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
             sockets = await asyncio.gather(*(http.ws_connect(url, headers=served.headers) for _ in range(500)))

@@ -25,7 +25,7 @@ from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, Tak
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.model.documented import SERVER_MESSAGE_TYPES
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 from tests.support.waiting import until
 
 Message = dict[str, Any]
@@ -231,10 +231,10 @@ async def test_api_documents_need_no_token(path: str, served: Served) -> None:
             assert (answer.status, await answer.text()) == (405, "Method not allowed\n")
 
 
-async def test_asyncapi_document_behind_a_proxy_has_its_protocol(serve: Serve) -> None:
+async def test_asyncapi_document_behind_a_proxy_has_its_protocol() -> None:
     headers = {"Host": "localhost:8443", "X-Forwarded-Proto": "https"}
     async with (
-        serve(is_proxied=True) as served,
+        serving(is_proxied=True) as served,
         served.http.get(served.url + ASYNCAPI_PATH, headers=headers) as answer,
     ):
         server = (await answer.json())["servers"]["gateway"]

@@ -12,7 +12,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_gateway.http.health import STALL_TIMEOUT_S
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 from tests.support.waiting import until
 
 OPENMETRICS = "application/openmetrics-text; version=1.0.0"
@@ -43,8 +43,8 @@ async def test_metrics_need_an_allowed_host(served: Served) -> None:
     assert (await ask(served, "/metrics", Host="evil.example"))[0] == 403
 
 
-async def test_metrics_need_a_token_unless_the_request_comes_from_this_machine(serve: Serve) -> None:
-    async with serve(is_proxied=True) as served:
+async def test_metrics_need_a_token_unless_the_request_comes_from_this_machine() -> None:
+    async with serving(is_proxied=True) as served:
         # A proxy can run on this machine, so no client behind it counts as local.
         for headers in ({}, {"X-Forwarded-For": "127.0.0.1"}, {"X-Forwarded-For": "192.0.2.1"}):
             assert (await ask(served, "/metrics", **headers))[0] == 401
@@ -65,8 +65,8 @@ async def test_health_checks_and_metrics_allow_only_get(served: Served, path: st
         assert (answer.status, await answer.read()) == (200, b"")
 
 
-async def test_gateway_without_a_running_node_is_not_ready(serve: Serve) -> None:
-    async with serve() as served:
+async def test_gateway_without_a_running_node_is_not_ready() -> None:
+    async with serving() as served:
         for node in ("node1", "node2", "node3"):
             assert (await ask(served, "/readyz"))[0] == 200
             await served.fault(fault="stop", node=node)
@@ -76,8 +76,8 @@ async def test_gateway_without_a_running_node_is_not_ready(serve: Serve) -> None
         assert await ask(served, "/readyz") == (200, "ready\n")
 
 
-async def test_paused_cluster_is_ready_and_stalled_cluster_is_not(serve: Serve) -> None:
-    async with serve() as served:
+async def test_paused_cluster_is_ready_and_stalled_cluster_is_not() -> None:
+    async with serving() as served:
         await served.fault(fault="pause")
         assert await ask(served, "/readyz") == (200, "ready\n")
         served.gateway.health._watched = {"": Stalled(served.gateway.cluster)}
@@ -95,8 +95,8 @@ class Stalled:
         return getattr(self._cluster, name)
 
 
-async def test_draining_gateway_is_not_ready_and_rejects_clients(serve: Serve) -> None:
-    async with serve() as served:
+async def test_draining_gateway_is_not_ready_and_rejects_clients() -> None:
+    async with serving() as served:
         await served.gateway.drain(0.2)
         assert await ask(served, "/readyz") == (503, "The server is stopping\n")
         assert (await ask(served, "/healthz"))[0] == 200

@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 from tests.support.waiting import until
 
 PLAIN = "text/plain; charset=utf-8"
@@ -62,9 +62,9 @@ def shape(value: Any, path: str = "") -> set[tuple[str, str]]:
     return {(path, "float" if type(value) is int else type(value).__name__)}
 
 
-async def test_admin_responses_have_the_format_of_the_go_gateway(serve: Serve, captures: Path) -> None:
+async def test_admin_responses_have_the_format_of_the_go_gateway(captures: Path) -> None:
     result = json.loads((captures / "rest_leader.json").read_text("utf-8"))
-    async with serve() as served:
+    async with serving() as served:
         leader = await _leader(served)
         for path in RestCall:
             status, body, headers = await ask(served, "GET", f"{path}?node={leader}", headers=served.headers)
@@ -75,8 +75,8 @@ async def test_admin_responses_have_the_format_of_the_go_gateway(serve: Serve, c
             assert shape(json.loads(body)) <= shape(captured["body"]), path
 
 
-async def test_admin_responses_reflect_events(serve: Serve) -> None:
-    async with serve(speed=50.0) as served:
+async def test_admin_responses_reflect_events() -> None:
+    async with serving(speed=50.0) as served:
         leader = await _leader(served)
         follower = next(node for node in ("node1", "node2", "node3") if node != leader)
         await served.fault(fault="pause")  # so that time passes only in steps
@@ -199,8 +199,8 @@ async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served)
         "https://ops.example",
     ],
 )
-async def test_pages_from_loopback_or_allowed_origins_can_connect(serve: Serve, origin: str) -> None:
-    async with serve(allowed_origins=["https://ops.example/"]) as served:
+async def test_pages_from_loopback_or_allowed_origins_can_connect(origin: str) -> None:
+    async with serving(allowed_origins=["https://ops.example/"]) as served:
         asks = {"Origin": origin, "Access-Control-Request-Method": "POST"}
         status, _, headers = await ask(served, "OPTIONS", "/api/auth/login", headers=asks)
         assert status == 204
@@ -280,10 +280,8 @@ async def test_responses_have_no_software_versions(served: Served) -> None:
         assert ws._response.headers["Server"] == "helios-gateway"
 
 
-async def test_connection_limit_rejects_clients_until_one_disconnects(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with serve(limits=Limits(status_s=3600, latency_s=3600, uptime_s=3600, connections=3)) as served:
+async def test_connection_limit_rejects_clients_until_one_disconnects(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(limits=Limits(status_s=3600, latency_s=3600, uptime_s=3600, connections=3)) as served:
         port = served.gateway.ports["node1"].number
 
         async def is_served() -> bool:
@@ -311,9 +309,9 @@ async def test_connection_limit_rejects_clients_until_one_disconnects(
         idle[1][1].close()
 
 
-async def test_unfinished_request_is_disconnected(serve: Serve) -> None:
+async def test_unfinished_request_is_disconnected() -> None:
     limits = Limits(status_s=3600, latency_s=3600, uptime_s=3600, header_s=0.1, body_s=0.1)
-    async with serve(limits=limits, is_logged_in=False) as served:
+    async with serving(limits=limits, is_logged_in=False) as served:
         port = served.gateway.ports["node1"].number
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /ws/cluster HTTP/1.1\r\nHost: loc")

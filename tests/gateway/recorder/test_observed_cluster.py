@@ -2,11 +2,10 @@
 
 import asyncio
 import math
-import random
 import re
 import time
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager, closing
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, closing
 from dataclasses import replace
 from io import StringIO
 from pathlib import Path
@@ -62,7 +61,8 @@ from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.journal.checks import check_whole
-from tests.e2e.attacks.test_attacks_on_tokens import forgeries
+from tests.support.monitors import live_monitor, monitoring
+from tests.support.tokens import forgeries
 from tests.support.waiting import until
 from tests.systems import DATA_HOME
 
@@ -118,15 +118,8 @@ def types_of(reader: JournalReader) -> list[str]:
         return [event.type for batch in Search(reader, EventFilter()).events() for event in batch]
 
 
-@asynccontextmanager
-async def watching(url: str) -> AsyncIterator[Monitor]:
-    monitor = Monitor(ClusterConfig("Test", (parse_address(url),), ADMIN), now_ns=make_clock(), rng=random.Random(1))
-    running = asyncio.create_task(monitor.run())
-    try:
-        yield monitor
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
+def watching(url: str) -> AbstractAsyncContextManager[Monitor]:
+    return monitoring(ClusterConfig("Test", (parse_address(url),), ADMIN))
 
 
 async def log_in(http: aiohttp.ClientSession, url: str) -> str:
@@ -323,7 +316,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
 
     async with observed.serving(), connected(observed.url) as socket:
         config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
-        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+        monitor = live_monitor(config)
         showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO()))
         try:
             await until(lambda: headline() == "Healthy")

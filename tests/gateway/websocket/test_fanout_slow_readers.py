@@ -13,7 +13,7 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 from tests.support.waiting import until
 
 LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unsent_bytes=50_000)
@@ -41,9 +41,9 @@ def changes(messages: list[dict[str, Any]]) -> int:
     return sum(message["type"] == "peer_change" for message in messages)
 
 
-async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = None, **options: Any) -> None:
+async def check_that_it_goes_on(trust: ssl.SSLContext | None = None, **options: Any) -> None:
     """Check the messages of a client that has recovered."""
-    async with serve(limits=LIMITS, is_logged_in=False, **options) as served:
+    async with serving(limits=LIMITS, is_logged_in=False, **options) as served:
         body = {"username": "admin", "password": "admin123"}
         async with served.http.post(f"{served.url}/api/auth/login", json=body, ssl=trust or True) as answer:
             served.headers = {"Authorization": (await answer.json())["token"]}
@@ -75,9 +75,9 @@ async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = Non
             assert served.gateway.hub.client_count("node1") == 1
 
 
-async def check_that_it_is_closed(serve: Serve) -> None:
+async def check_that_it_is_closed() -> None:
     """Check the last messages of a client that has not recovered."""
-    async with serve(limits=HASTY) as served, await served.open() as good:
+    async with serving(limits=HASTY) as served, await served.open() as good:
         await good.receive_json(timeout=60)
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
             hub, result = served.gateway.hub, 0
@@ -96,24 +96,24 @@ async def check_that_it_is_closed(serve: Serve) -> None:
         assert (await good.receive_json(timeout=60))["type"] == "peer_change"
 
 
-async def test_recovered_client_gets_the_number_of_dropped_messages(serve: Serve) -> None:
-    await check_that_it_goes_on(serve)
+async def test_recovered_client_gets_the_number_of_dropped_messages() -> None:
+    await check_that_it_goes_on()
 
 
-async def test_unsent_data_is_counted_with_tls(serve: Serve) -> None:
+async def test_unsent_data_is_counted_with_tls() -> None:
     tls, trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()
     authority = trustme.CA()
     authority.issue_cert("localhost", "127.0.0.1").configure_cert(tls)
     authority.configure_trust(trust)
-    await check_that_it_goes_on(serve, trust, tls=tls)
+    await check_that_it_goes_on(trust, tls=tls)
 
 
-async def test_client_that_never_reads_is_closed_without_affecting_others(serve: Serve) -> None:
-    await check_that_it_is_closed(serve)
+async def test_client_that_never_reads_is_closed_without_affecting_others() -> None:
+    await check_that_it_is_closed()
 
 
-async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve) -> None:
-    async with serve(limits=HASTY) as served:
+async def test_slow_client_is_closed_in_time_without_new_messages() -> None:
+    async with serving(limits=HASTY) as served:
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
             result = await stall(served)
             await until(lambda: served.gateway.hub.client_count("node1") == 0)
@@ -121,8 +121,8 @@ async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve) 
             assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4408, result)
 
 
-async def test_dropped_messages_are_reported_before_any_close(serve: Serve) -> None:
-    async with serve(limits=LIMITS) as served:
+async def test_dropped_messages_are_reported_before_any_close() -> None:
+    async with serving(limits=LIMITS) as served:
         with await RawSocket.open(served, receive_bytes=4096) as slow:
             result = await stall(served)
             served.gateway.hub.publish(NodeRemoved("node1"))
@@ -130,8 +130,8 @@ async def test_dropped_messages_are_reported_before_any_close(serve: Serve) -> N
             assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4404, result)
 
 
-def test_slow_clients_are_handled_with_uvloop(serve: Serve) -> None:
+def test_slow_clients_are_handled_with_uvloop() -> None:
     uvloop = pytest.importorskip("uvloop")
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-        runner.run(check_that_it_goes_on(serve))
-        runner.run(check_that_it_is_closed(serve))
+        runner.run(check_that_it_goes_on())
+        runner.run(check_that_it_is_closed())

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
-from tests.gateway.served import SLOW, Serve, Served
+from tests.gateway.served import SLOW, Served, serving
 from tests.support.waiting import until
 
 GUIDE_DATA = {
@@ -41,8 +41,8 @@ def subscribe(**wanted: object) -> str:
     return json.dumps({"type": "subscribe", "data": wanted})
 
 
-async def test_messages_have_the_documented_keys_and_types(serve: Serve) -> None:
-    async with serve(seed=3, is_calm=True, limits=QUICK, speed=50.0) as served:
+async def test_messages_have_the_documented_keys_and_types() -> None:
+    async with serving(seed=3, is_calm=True, limits=QUICK, speed=50.0) as served:
         seen: dict[str, dict[str, Any]] = {}
 
         async def collect(ws: aiohttp.ClientWebSocketResponse[bool]) -> None:
@@ -95,15 +95,15 @@ async def test_first_message_is_the_status_of_the_requested_node(served: Served)
         assert (await ws.receive_json(timeout=60))["data"]["node_id"] == "node1"
 
 
-async def test_status_latency_and_uptime_are_sent_periodically(serve: Serve) -> None:
-    async with serve(limits=QUICK) as served, await served.open() as ws:
+async def test_status_latency_and_uptime_are_sent_periodically() -> None:
+    async with serving(limits=QUICK) as served, await served.open() as ws:
         for _ in range(3):
             for message_type in ("status", "latency", "uptime"):
                 await served.next_of(ws, message_type)
 
 
-async def test_prev_names_the_previous_message(serve: Serve) -> None:
-    async with serve(limits=QUICK, speed=50.0) as served, await served.open() as ws:
+async def test_prev_names_the_previous_message() -> None:
+    async with serving(limits=QUICK, speed=50.0) as served, await served.open() as ws:
         messages = [await ws.receive_json(timeout=60) for _ in range(20)]
         assert all(after["prev"] == before["seq"] for before, after in itertools.pairwise(messages))
         assert len({message["boot"] for message in messages}) == 1
@@ -164,8 +164,8 @@ async def test_subscription_selects_topics_and_sends_the_status_immediately(serv
         assert (await ws.receive_json(timeout=60))["type"] == "pong"
 
 
-async def test_stopped_node_sends_an_error_instead_of_its_status(serve: Serve) -> None:
-    async with serve(limits=replace(SLOW, status_s=0.05)) as served, await served.open("node2") as ws:
+async def test_stopped_node_sends_an_error_instead_of_its_status() -> None:
+    async with serving(limits=replace(SLOW, status_s=0.05)) as served, await served.open("node2") as ws:
         await served.next_of(ws, "status")
         await served.fault(fault="stop", node="node2")
         error = await served.next_of(ws, "error")
@@ -192,8 +192,8 @@ async def test_fault_sends_one_status_update_to_each_client(served: Served) -> N
                 await ws.send_str("{}")
 
 
-async def test_removed_node_closes_its_sockets_and_is_not_found(serve: Serve) -> None:
-    async with serve(speed=50.0) as served, await served.open("node3") as ws:
+async def test_removed_node_closes_its_sockets_and_is_not_found() -> None:
+    async with serving(speed=50.0) as served, await served.open("node3") as ws:
         await served.fault(fault="remove", node="node3")
         async with asyncio.timeout(60):
             async for _ in ws:
@@ -215,9 +215,9 @@ async def test_pending_messages_are_sent_before_the_close_frame(served: Served) 
         assert (frame.type, frame.data) == (aiohttp.WSMsgType.CLOSE, 4404)
 
 
-async def test_missing_pong_closes_the_socket(serve: Serve) -> None:
+async def test_missing_pong_closes_the_socket() -> None:
     limits = replace(SLOW, ping_interval_s=0.05, pong_timeout_s=0.1)
-    async with serve(limits=limits) as served, await served.open(autoping=False) as ws:
+    async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         kinds = []
         async with asyncio.timeout(60):
             while (frame := await ws.receive()).type is not aiohttp.WSMsgType.CLOSE:
@@ -227,9 +227,9 @@ async def test_missing_pong_closes_the_socket(serve: Serve) -> None:
         assert (frame.data, frame.extra) == (4409, "no pong")
 
 
-async def test_pongs_keep_the_socket_open(serve: Serve) -> None:
+async def test_pongs_keep_the_socket_open() -> None:
     limits = replace(SLOW, ping_interval_s=0.02, pong_timeout_s=60)
-    async with serve(limits=limits) as served, await served.open(autoping=False) as ws:
+    async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         for _ in range(5):  # there is no second ping before the pong to the first
             async with asyncio.timeout(60):
                 while (frame := await ws.receive()).type is not aiohttp.WSMsgType.PING:

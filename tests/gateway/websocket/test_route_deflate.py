@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.backend import NodeEvent
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import Serve, Served
+from tests.gateway.served import Served, serving
 
 OFFER = "permessage-deflate"
 AGREED = "permessage-deflate; server_no_context_takeover; client_no_context_takeover; server_max_window_bits=12"
@@ -41,8 +41,8 @@ def inflated(data: bytes) -> dict[str, Any]:
         "permessage-deflate; server_max_window_bits=8, permessage-deflate",
     ],
 )
-async def test_7_1_supported_compression_offer_is_accepted(serve: Serve, offer: str) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_7_1_supported_compression_offer_is_accepted(offer: str) -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=offer) as raw:
             assert f"sec-websocket-extensions: {AGREED}" in raw.head.replace("Sec-WebSocket-E", "sec-websocket-e")
 
@@ -62,8 +62,8 @@ async def test_7_1_supported_compression_offer_is_accepted(serve: Serve, offer: 
         "permessage-deflate;;",
     ],
 )
-async def test_7_1_unsupported_compression_offer_is_declined(serve: Serve, offer: str) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_7_1_unsupported_compression_offer_is_declined(offer: str) -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=offer) as raw:
             assert "extensions" not in raw.head.lower()
             served.gateway.hub.publish(NodeEvent("node1", LONG))
@@ -81,8 +81,8 @@ async def test_compression_is_off_by_default(served: Served) -> None:
         assert (frame[0], int.from_bytes(frame[1][:2], "big")) == (0x88, 1002)
 
 
-async def test_6_1_long_messages_are_compressed_and_short_ones_are_not(serve: Serve) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_6_1_long_messages_are_compressed_and_short_ones_are_not() -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=OFFER) as raw, await RawSocket.open(served) as plain:
             assert {(await raw.frame())[0], (await plain.frame())[0]} <= {0x81, 0xC1}
             for _ in range(2):
@@ -96,8 +96,8 @@ async def test_6_1_long_messages_are_compressed_and_short_ones_are_not(serve: Se
             assert (await raw.message())["type"] == "pong"
 
 
-async def test_7_2_2_client_messages_can_be_compressed_and_fragmented(serve: Serve) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_7_2_2_client_messages_can_be_compressed_and_fragmented() -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=OFFER) as raw:
             await raw.frame()
             data = compressed(b'{"type":"ping"}')
@@ -109,8 +109,8 @@ async def test_7_2_2_client_messages_can_be_compressed_and_fragmented(serve: Ser
             assert [(await raw.message())["type"] for _ in range(4)] == ["pong"] * 4
 
 
-async def test_8_decompression_bomb_is_rejected(serve: Serve) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_8_decompression_bomb_is_rejected() -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=OFFER) as raw:
             bomb = compressed(b'{"type":"' + b"x" * 20_000_000 + b'"}')
             assert len(bomb) < 65_000
@@ -128,8 +128,8 @@ async def test_8_decompression_bomb_is_rejected(serve: Serve) -> None:
         pytest.param([compressed(b"x" * 40_000) + b"\0\0\xff\xff"] * 2, id="bomb in fragments"),
     ],
 )
-async def test_8_size_limit_applies_to_all_compressed_fragments_together(serve: Serve, fragments: list[bytes]) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_8_size_limit_applies_to_all_compressed_fragments_together(fragments: list[bytes]) -> None:
+    async with serving(is_deflating=True) as served:
         with await RawSocket.open(served, extensions=OFFER) as raw:
             for number, fragment in enumerate(fragments):
                 await raw.send(0x00 if number else 0x41, fragment)
@@ -140,10 +140,8 @@ async def test_8_size_limit_applies_to_all_compressed_fragments_together(serve: 
             assert int.from_bytes(frame[1][:2], "big") == 1009
 
 
-async def test_8_invalid_compressed_data_closes_only_that_socket(
-    serve: Serve, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with serve(is_deflating=True) as served, await served.open() as other:
+async def test_8_invalid_compressed_data_closes_only_that_socket(caplog: pytest.LogCaptureFixture) -> None:
+    async with serving(is_deflating=True) as served, await served.open() as other:
         await other.receive_json(timeout=60)
         with await RawSocket.open(served, extensions=OFFER) as raw:
             await raw.send(0xC1, b"\xff" * 50)
@@ -155,8 +153,8 @@ async def test_8_invalid_compressed_data_closes_only_that_socket(
     assert "Traceback" not in caplog.text
 
 
-async def test_aiohttp_client_works_with_compression(serve: Serve) -> None:
-    async with serve(is_deflating=True) as served, await served.open(compress=15) as ws:
+async def test_aiohttp_client_works_with_compression() -> None:
+    async with serving(is_deflating=True) as served, await served.open(compress=15) as ws:
         assert ws.compress
         last: dict[str, Any] = await ws.receive_json(timeout=60)
         for _ in range(3):
@@ -169,8 +167,8 @@ async def test_aiohttp_client_works_with_compression(serve: Serve) -> None:
                     last = message
 
 
-async def test_missed_messages_are_compressed(serve: Serve) -> None:
-    async with serve(is_deflating=True) as served:
+async def test_missed_messages_are_compressed() -> None:
+    async with serving(is_deflating=True) as served:
         async with await served.open() as ws:
             before = await ws.receive_json(timeout=60)
         served.gateway.hub.publish(NodeEvent("node1", LONG))

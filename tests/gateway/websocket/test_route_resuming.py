@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
-from tests.gateway.served import SLOW, Serve, Served
+from tests.gateway.served import SLOW, Served, serving
 
 
 def publish_peers(served: Served, *names: str, node: str = "node1") -> None:
@@ -101,10 +101,8 @@ async def test_resumed_client_must_subscribe_again(served: Served) -> None:
         (SLOW, "{boot}:999999", "this message does not exist yet", "gone"),
     ],
 )
-async def test_failed_resume_sends_an_error_first(
-    serve: Serve, limits: Limits, since: str, says: str, outcome: str
-) -> None:
-    async with serve(limits=limits) as served:
+async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, says: str, outcome: str) -> None:
+    async with serving(limits=limits) as served:
         before = await last_seen(served)
         publish_peers(served, "node4", "node5")
         asked = since.format(**before)

@@ -19,7 +19,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.qt.user import choose_action, click
+from tests.qt.user import choose_action, click, opened
 from tests.support.waiting import until
 
 pytestmark = [
@@ -64,7 +64,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program) -> None:
     await _open_request(request_for("b"), program, host)
     window = host.window
-    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
+    await opened(window, ConnectDialog)
     (dialog,) = window.findChildren(ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened

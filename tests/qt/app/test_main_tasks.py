@@ -4,10 +4,8 @@ import csv
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
-from PySide6.QtWidgets import QDialog
 
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.topics import Topic
@@ -19,21 +17,14 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
-from tests.qt.user import choose, click, fill, press
+from tests.qt.user import choose, click, fill, opened, press
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-D = TypeVar("D", bound=QDialog)
-
 
 def plain(text: str) -> str:
     return " ".join(text.split())
-
-
-async def opened(window: MainWindow, kind: type[D]) -> D:
-    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(kind)))
-    return next(dialog for dialog in window.findChildren(kind) if dialog.isVisible())
 
 
 def timeline(window: MainWindow) -> str:

@@ -9,6 +9,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from tests.qt.scene import FakeHost
+from tests.qt.user import opened
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -34,7 +35,7 @@ async def test_keyring_may_respond_after_the_dialog_is_closed(
         list_saved_clusters=lambda: None,
     )
     connecting.ask()
-    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
+    await opened(window, ConnectDialog)
     window.findChildren(ConnectDialog)[0].reject()
     await until(lambda: not window.findChildren(ConnectDialog))
     is_unlocked.set()

@@ -13,6 +13,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.scene import FakeHost
+from tests.qt.user import opened
 from tests.support.waiting import until
 from tests.systems import posix_shell
 
@@ -27,23 +28,18 @@ def test_command_that_saves_a_log_overwrites_no_file(tmp_path: Path, command: st
     assert [path.read_text("utf-8") for path in tmp_path.glob("cp1.*")] == ["first\n"]
 
 
-async def shown_dialog(window: MainWindow) -> ConnectDialog:
-    await until(lambda: any(one.isVisible() for one in window.findChildren(ConnectDialog)))
-    return next(one for one in window.findChildren(ConnectDialog) if one.isVisible())
-
-
 async def test_files_are_opened_and_stay_listed_after_a_failure(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "notes.txt"]
     host.error = "notes.txt is not an etcd log."
     user.choose(window, "File", "Open log files")
-    dialog = await shown_dialog(window)
+    dialog = await opened(window, ConnectDialog)
     user.click(dialog.accept_button)
     assert dialog.logs.note.text() == "Add at least one file or folder."
     dialog.logs.add([*paths, paths[0]])
     user.click(dialog.accept_button)
-    dialog = await shown_dialog(window)
+    dialog = await opened(window, ConnectDialog)
     assert (host.recordings, dialog.logs.note.text()) == (paths, host.error)
     host.error = None
     user.click_row(dialog.logs.list, dialog.logs.list.model().index(1, 0))
@@ -56,7 +52,7 @@ async def test_logs_are_opened_without_a_connection_test(window: MainWindow) -> 
     file_menu = window.menuBar().findChildren(QMenu)[0]
     assert file_menu.actions()[0].text() == "&Connect to a cluster…"
     user.choose(window, "File", "Connect to a cluster")
-    dialog = await shown_dialog(window)
+    dialog = await opened(window, ConnectDialog)
     for choice, button, has_test in ((LOGS, "Open", False), (ETCD, "Connect", True)):
         user.click(dialog.form.choices.buttons[choice])
         assert (dialog.accept_button.text(), dialog.test.button.isVisible()) == (button, has_test)

@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QLabel
 
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
@@ -18,6 +17,7 @@ from tests.qt.recordings import events_of, journal
 from tests.qt.scene import NS, Story, show
 from tests.qt.user import click, click_row, press
 from tests.qt.window.steps import click_event
+from tests.support.files import notes_in
 from tests.support.waiting import until
 
 pytestmark = [
@@ -38,11 +38,6 @@ async def window(story: Story, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
     show(window.view, story.monitor)
     return window
-
-
-def notes_in(path: Path) -> list[Note]:
-    with JournalReader(path) as reader:
-        return reader.notes()
 
 
 def journal_of(story: Story) -> Path:

@@ -1,21 +1,16 @@
 """The window on the real embedded gateway: from socket to pixel, and a fault from a click to a sentence."""
 
 import asyncio
-import random
+from dataclasses import replace
 
 import pytest
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from helios_gateway.demo.fault_client import DemoClient
 from tests.qt.scene import show
 from tests.qt.user import click
+from tests.support.monitors import demo_client, demo_config, live_monitor
 from tests.support.waiting import until
 
 
@@ -23,16 +18,9 @@ from tests.support.waiting import until
 @pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
     async with embedded_gateway(seed=4, speed=5) as gateway:
-        demo = DemoClient(gateway.url, gateway.username, gateway.password)
-        config = ClusterConfig(
-            "Demo",
-            (parse_address(gateway.url),),
-            Credentials(gateway.username, gateway.password),
-            environment="DEMO",
-            follows_members=True,
-            first_members=gateway.members(),
-        )
-        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+        demo = demo_client(gateway)
+        config = replace(demo_config(gateway), environment="DEMO")
+        monitor = live_monitor(config)
         running = asyncio.create_task(monitor.run())
         show(window.view, monitor, demo)
         panels = window.panels

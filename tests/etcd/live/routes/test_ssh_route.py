@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import datetime as dt
 import os
-import random
 import signal
 import socket
 import ssl
@@ -18,10 +17,8 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Phase, connection_change
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins
 from helios_desktop.core.monitor.connection_check import check
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
 from helios_desktop.core.sources.net.address import parse_jump_hosts
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -34,6 +31,7 @@ from helios_desktop.etcd.live.responses import CERTIFICATE, SESSION_LIMIT, Membe
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
 from tests.etcd.live.fake_member import FakeMember, Watched, session_with
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
+from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 from tests.trust import trusting
 
@@ -259,7 +257,7 @@ async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Lapto
     second.write("/boot", 'echo attempt >>"$0/auth.log"')
     async with serving() as member:
         address = endpoint_of(member, host="cp2").address
-        monitor = Monitor(ClusterConfig("", (address,), Credentials()), now_ns=make_clock(), rng=random.Random(1))
+        monitor = live_monitor(ClusterConfig("", (address,), Credentials()))
 
         def has_phase(phase: Phase) -> bool:
             return any((one.node, one.connection.phase) == ("n1", phase) for one in monitor.state.observers.values())

@@ -1,0 +1,28 @@
+"""What is in a folder or a recording."""
+
+import contextlib
+import sqlite3
+from pathlib import Path
+
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader
+
+
+def names_in(folder: Path) -> list[str]:
+    """Return the sorted names of the entries of a folder."""
+    return sorted(path.name for path in folder.iterdir())
+
+
+def notes_in(path: Path) -> list[Note]:
+    """Return the bookmarks and notes of a recording."""
+    with JournalReader(path) as reader:
+        return reader.notes()
+
+
+def observations_in(path: Path) -> int:
+    """Return the number of observations in a recording, or 0 as long as it cannot be read."""
+    try:
+        with contextlib.closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
+            return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])
+    except sqlite3.Error:
+        return 0

@@ -1,0 +1,92 @@
+"""Monitors that connect to a real server."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+from functools import partial
+from pathlib import Path
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.writer_thread import Opening, RunInfo
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation, Phase, connection_change
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
+from helios_gateway.demo.embedded_gateway import EmbeddedGateway
+from helios_gateway.demo.fault_client import DemoClient
+from tests.support.waiting import until
+
+
+def demo_config(gateway: EmbeddedGateway) -> ClusterConfig:
+    """Return the configuration for all nodes of a demo."""
+    address, credentials = parse_address(gateway.url), Credentials(gateway.username, gateway.password)
+    return ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
+
+
+def demo_client(gateway: EmbeddedGateway) -> DemoClient:
+    """Return a client that injects faults into a demo."""
+    return DemoClient(gateway.url, gateway.username, gateway.password)
+
+
+def live_monitor(config: ClusterConfig) -> Monitor:
+    """Return a monitor on the real clock. It does not run yet."""
+    return Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+
+
+@asynccontextmanager
+async def monitoring(config: ClusterConfig) -> AsyncIterator[Monitor]:
+    """Run a monitor. If it fails, the block raises its exception."""
+    monitor = live_monitor(config)
+    async with in_background(monitor.run(), "monitor"):
+        yield monitor
+
+
+class MonitorLog:
+    """The observations and events of a monitor. `until` checks its condition after each observation."""
+
+    def __init__(self, monitor: Monitor) -> None:
+        self.monitor = monitor
+        self.observations: list[Observation] = []
+        self.events: list[Event] = []
+        self._changed = asyncio.Event()
+        self.until = partial(until, changed=self._changed)
+        monitor.listen(self._add)
+
+    def count(self, event_type: str) -> int:
+        """Return the number of events of this type."""
+        return sum(event.type == event_type for event in self.events)
+
+    def frames(self) -> int:
+        """Return the number of received messages."""
+        return sum(observation.kind is Kind.FRAME for observation in self.observations)
+
+    def times_in(self, phase: Phase) -> int:
+        """Return how often a connection changed to this phase."""
+        return sum(
+            item.kind is Kind.CONNECTION and connection_change(item).phase is phase for item in self.observations
+        )
+
+    def _add(self, observation: Observation, events: Sequence[Event]) -> None:
+        self.observations.append(observation)
+        self.events += events
+        self._changed.set()
+
+
+@asynccontextmanager
+async def recording_to(path: Path, config: ClusterConfig, about: Mapping[str, str]) -> AsyncIterator[MonitorLog]:
+    """Run a monitor that writes a journal. Afterwards, check that everything was written."""
+    now_ns = make_clock()
+    appender = JournalAppender(path, RunInfo(now_ns(), "0.1.0", FOLD_VERSION, about))
+    assert await appender.open() is Opening.RECORDING
+    log = MonitorLog(Monitor(config, now_ns=now_ns, rng=random.Random(1), appender=appender))
+    try:
+        async with in_background(log.monitor.run(), "monitor"):
+            yield log
+    finally:
+        assert await log.monitor.close_recording() == 0
