@@ -5,14 +5,15 @@ import base64
 import hashlib
 import json
 import ssl
-from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
 from aiohttp import web
 
+from tests.support.waiting import until
 from tests.tools.go_gateway.answers import (
     INVALID_TOKEN,
     NO_TOKEN,
@@ -87,6 +88,7 @@ class RealGateway:
         self._ticking: asyncio.Task[None] | None = None
         self._dying: asyncio.Task[None] | None = None
         self._news = asyncio.Event()
+        self.until = partial(until, changed=self._news)
         self._stopped = asyncio.Event()
 
     async def __aenter__(self) -> Self:
@@ -156,12 +158,6 @@ class RealGateway:
         """Use the responses and the status of a captured `rest_*.json`."""
         self.rest.update(captured_answers(path))
         self.status = json.loads(self.rest.pop(STATUS_PATH).body)
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait until the condition is true. It is checked after each request, message, and change of a WebSocket."""
-        while not condition():
-            self._news.clear()
-            await self._news.wait()
 
     async def _tick(self) -> None:
         while True:
