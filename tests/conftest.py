@@ -14,8 +14,8 @@ from helios_desktop.core.journal import schema
 from helios_desktop.core.system.system_libraries import missing_libraries
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import load_qt
-from tests.examples import IS_FUZZING
-from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
+from tests.support.examples import IS_FUZZING
+from tests.support.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
 register_plugins()
 pytest_plugins = ["pytester", "tests.starvation", "tests.tiers"]

@@ -43,7 +43,7 @@ def test_list_of_calls_is_read_only() -> None:
 
 def test_only_one_function_makes_grpc_calls() -> None:
     assert files_with(r"^\s*(import (grpc|h2)|from (grpc|h2)(?!lib\.(const|exceptions) ))") == {CHANNEL}
-    methods = (f"{one}{other}Method" for one in ("Unary", "Stream") for other in ("Unary", "Stream"))
+    methods = (f"{first}{other}Method" for first in ("Unary", "Stream") for other in ("Unary", "Stream"))
     assert calls_of(SOURCES[CHANNEL], *methods, "request", "write", "create_stream") == [
         "UnaryUnaryMethod(self, call.value, call.request, call.response)"
     ]

@@ -156,7 +156,7 @@ def test_missing_program_is_no_skip_in_ci(
     monkeypatch.setenv("CI", ci)
     project.makeconftest("from tests.conftest import pytest_runtest_setup")
     project.makepyfile("""
-        from tests.programs import find_program, needs
+        from tests.support.programs import find_program, needs
 
         @needs("no-such-program")
         def test_mark(): pass

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.programs import missing, skip_unless_ci, skipped_line
-from tests.systems import posix_shell
+from tests.support.programs import missing, skip_unless_ci, skipped_line
+from tests.support.systems import posix_shell
 
 ROOT = Path(__file__).parents[2]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.cli.scripted import OutputStream
+from tests.support.scripted_monitor import OutputStream
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from helios_desktop.cli.diagnostics import DiagnosticResult, DiagnosticStep, exa
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.check_results import Outcome
-from tests.programs import needs_qt
-from tests.systems import posix_shell
+from tests.support.programs import needs_qt
+from tests.support.systems import posix_shell
 
 
 def result_of(step: DiagnosticStep, folder: Path) -> DiagnosticResult:

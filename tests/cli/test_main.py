@@ -37,7 +37,7 @@ from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.qt.app import desktop
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.systems import STATE_HOME
+from tests.support.systems import STATE_HOME
 
 Passed = Callable[[str, str], list[Any]]
 PART = "--since -30m --until 10:30 a.helios"

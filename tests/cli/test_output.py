@@ -12,7 +12,7 @@ from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.model.formatting import duration_text, latency_text, signed_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.terminal import EscapingStream
-from tests.core.export.story import frame
+from tests.support.journals import frame
 
 
 def printed(line: str, encoding: str = "utf-8") -> str:

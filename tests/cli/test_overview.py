@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from helios_desktop.cli.overview import _members, show_overview
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Phase, tick
-from tests.cli.scripted import START_NS, STATUS, OutputStream, monitor_of, phase
-from tests.etcd.live.captures import observations
-from tests.etcd.live.polled import PolledCluster, without_metrics
+from tests.support.etcd.captures import observations
+from tests.support.etcd.polled import PolledCluster, without_metrics
+from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monitor_of, phase
 
 
 async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:

@@ -32,15 +32,15 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.core.system.portable import IS_WINDOWS
-from tests.cli.scripted import OutputStream
-from tests.core.export.story import NS, START_NS, frame, story, write_journal
+from tests.support.journals import NS, START_NS, frame, scenario, write_journal
+from tests.support.scripted_monitor import OutputStream
 
 
 @pytest.fixture
 def recorded(tmp_path: Path) -> tuple[Path, list[Event]]:
     """A minute with an election in the middle, and a malformed message."""
     path = tmp_path / "a.helios"
-    return path, write_journal(path, [*story(60, elections=(30,)), frame(60.5, "{broken\x1b[31m")])
+    return path, write_journal(path, [*scenario(60, elections=(30,)), frame(60.5, "{broken\x1b[31m")])
 
 
 async def show(path: Path, out: OutputStream, err: OutputStream, **options: Any) -> int:

@@ -29,8 +29,8 @@ from helios_desktop.plugins import register_plugins
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.schema import Config
-from tests.core.cluster.scene import captured
-from tests.etcd.logs.real_logs import REAL
+from tests.support.etcd.real_logs import REAL
+from tests.support.fold_driver import captured
 from tests.tools.lab.replay import RECORDINGS, read_run
 
 ROOT: Final = Path(__file__).parents[2]

@@ -28,7 +28,7 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.reading import read_config
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
-from tests.systems import CONFIG_HOME, DATA_HOME, STATE_HOME
+from tests.support.systems import CONFIG_HOME, DATA_HOME, STATE_HOME
 
 
 @pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)

@@ -30,7 +30,7 @@ def commands_page() -> str:
 
 
 def _row(context: click.Context) -> str:
-    operands = [one.make_metavar(context) for one in context.command.params if isinstance(one, click.Argument)]
+    operands = [param.make_metavar(context) for param in context.command.params if isinstance(param, click.Argument)]
     usage = " ".join((context.command_path, *operands)).replace("|", "\\|")  # "|" ends a cell
     summary = cleandoc(context.command.help or "").partition("\n\n")[0]
     return f"| `{usage}` | {' '.join(summary.split())} |"

@@ -16,10 +16,10 @@ import pytest
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.cli.command_line import parse, run
 from tests.e2e.conftest import own_gateway
-from tests.etcd.logs.real_logs import real_lines
-from tests.programs import needs
+from tests.support.command_line import parse, run
+from tests.support.etcd.real_logs import real_lines
+from tests.support.programs import needs
 
 pytestmark = pytest.mark.slow
 

@@ -25,7 +25,7 @@ def test_pages_build_without_warnings_and_external_resources(tmp_path: Path) -> 
     assert {path.stem for path in DOCS.rglob("*.md")} <= {page.stem for page in pages}
     for page in pages:
         loaded = re.findall(r"<(?:script|link|img|iframe)[^>]+(?:src|href)=\"([^\"]+)", page.read_text("utf-8"))
-        assert [one for one in loaded if re.match(r"(https?:)?//", one)] == [], page.name
+        assert [item for item in loaded if re.match(r"(https?:)?//", item)] == [], page.name
 
 
 @pytest.mark.parametrize("name", PAGES)

@@ -16,7 +16,7 @@ from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.subscription import Ignored, Refused, Request, decode_request
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import serving
+from tests.support.gateway import serving
 
 PAGE: Final = (Path(__file__).parents[2] / "docs/reference/protocol.md").read_text("utf-8")
 

@@ -16,7 +16,7 @@ from typing import IO, TypeVar
 import pytest
 
 from helios_desktop.core.system.portable import IS_WINDOWS
-from tests.systems import DATA_HOME, HOME
+from tests.support.systems import DATA_HOME, HOME
 
 DEADLINE_S = 180.0
 LOADED_PROGRAM = """

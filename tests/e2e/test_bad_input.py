@@ -12,7 +12,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
-from tests.systems import posix_files
+from tests.support.systems import posix_files
 
 Shell = Any  # the class is in conftest, which cannot be imported
 ADMIN = {"HELIOS_PASSWORD": "admin123"}

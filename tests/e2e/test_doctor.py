@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
-from tests.systems import posix_processes
+from tests.support.systems import posix_processes
 
 FAILING = """
 import sys

@@ -73,7 +73,7 @@ class Machine:
         process = Process(child)
         readers = [asyncio.create_task(process.read(stream)) for stream in (child.stdout, child.stderr)]
         try:
-            await process.said(lambda line: "serving node" in line)
+            await process.wait_for_line(lambda line: "serving node" in line)
             async with aiohttp.ClientSession() as http:
                 process.http = http
                 yield process
@@ -113,7 +113,7 @@ class Process:
         async with self._more:
             self._more.notify_all()
 
-    async def said(self, is_it: Callable[[str], bool]) -> str:
+    async def wait_for_line(self, is_it: Callable[[str], bool]) -> str:
         """Wait for a line."""
         async with asyncio.timeout(DEADLINE_S), self._more:
             while not (found := [line for line in self.lines if is_it(line)]):
@@ -219,15 +219,15 @@ async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Mac
             await process.open(viewer)
         machine.write('[access]\nreadonly_may_watch = true\n[log]\nlevel = "info"\n[cluster]\nnodes = 5\n')
         process.child.send_signal(signal.SIGHUP)
-        result = await process.said(lambda line: "restart helios-gateway" in line)
+        result = await process.wait_for_line(lambda line: "restart helios-gateway" in line)
         assert result.endswith("restart helios-gateway to apply changes to cluster.nodes\n")
         await (await process.open(viewer)).close()
         assert await is_alive(opened)
         # The level is another one, too.
-        await process.said(lambda line: "POST /api/auth/login 200" in line)
+        await process.wait_for_line(lambda line: "POST /api/auth/login 200" in line)
         machine.write("[acess]\n")
         process.child.send_signal(signal.SIGHUP)
-        result = await process.said(lambda line: "stays in use" in line)
+        result = await process.wait_for_line(lambda line: "stays in use" in line)
         assert result.endswith(f"{file}, line 1: Unknown key “acess”; did you mean “access”?\n")
         assert await is_alive(opened)
         await opened.close()
@@ -275,9 +275,9 @@ async def test_json_logs_have_one_object_per_line_and_no_secrets(machine: Machin
             assert answer.status == 401
         _, writer = await asyncio.open_connection("127.0.0.1", int(process.url.rpartition(":")[2]))
         writer.write(b"GET /?token=broken-secret HTTP/1.1\r\nHost: \x00\r\n\r\n")
-        await process.said(lambda line: "not an HTTP request" in line)
+        await process.wait_for_line(lambda line: "not an HTTP request" in line)
         writer.close()
-        await process.said(lambda line: "/nowhere" in line)
+        await process.wait_for_line(lambda line: "/nowhere" in line)
         assert await process.end() == 0
     records = [json.loads(line) for line in process.lines]
     assert all({"at", "level", "logger", "message"} <= set(record) for record in records)
@@ -310,5 +310,5 @@ async def test_renewed_certificate_is_used_by_a_running_process(machine: Machine
         address = ("127.0.0.1", int(process.url.rpartition(":")[2]))
         first = await asyncio.to_thread(ssl.get_server_certificate, address)
         renew()
-        await process.said(lambda line: "the certificate was renewed" in line)
+        await process.wait_for_line(lambda line: "the certificate was renewed" in line)
         assert await asyncio.to_thread(ssl.get_server_certificate, address) != first

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from tests.core.export.reported import read_page, section
-from tests.etcd.logs.real_logs import real_lines
-from tests.etcd.logs.written import LEADER, written
+from tests.support.etcd.log_format import LEADER, written
+from tests.support.etcd.real_logs import real_lines
+from tests.support.reports import read_page, section
 
 pytestmark = pytest.mark.slow
 
@@ -55,9 +55,9 @@ def test_hostile_warning_is_saved_and_shown_as_text(shell: Shell, tmp_path: Path
     log, saved, report = (tmp_path / name for name in ("n1.log", "n1.helios", "n1.html"))
     log.write_text(f"{written(LEADER)}\n" + written("odd <script>\x1b[2J", 9, "warn", {"error": "its cause"}) + "\n")
     shell.run("trim", str(log), "--out", str(saved))
-    said = shell.run("incidents", str(saved)).stderr
-    assert "warnings, but no incidents" in said
-    assert "n1 warn: odd <script> [2J: its cause (once, " in said
+    message = shell.run("incidents", str(saved)).stderr
+    assert "warnings, but no incidents" in message
+    assert "n1 warn: odd <script> [2J: its cause (once, " in message
     shell.run("report", str(saved), "--out", str(report))
     assert "odd &lt;script&gt; [2J: its cause" in report.read_text()
 
@@ -84,10 +84,10 @@ def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[s
     name, number = evidence.one("cite").text.split(":")
     line = json.loads((tmp_path / name).read_text(encoding="utf-8").splitlines()[int(number) - 1])
     assert evidence.one("code").text.startswith(line["msg"])
-    quotes = [one.text for one in page.one("ol", class_="events").all("pre")]
+    quotes = [element.text for element in page.one("ol", class_="events").all("pre")]
     assert any("became leader at term" in quote for quote in quotes)
     assert not any("conclusion" in quote for quote in quotes)
-    cited = {tuple(one.text.split()) for one in page.one("ol", class_="events").all("p")}
+    cited = {tuple(element.text.split()) for element in page.one("ol", class_="events").all("p")}
     assert len(cited) == len({words[-1] for words in cited})  # a line has one time
     assert "3 files" in section(page, "About the logs").text
     assert not page.all("div", class_="graph")

@@ -11,9 +11,9 @@ import pytest
 
 from helios_desktop.core.export.report import write_report
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.core.export.reported import Element, read_page
-from tests.gateway.http.browser import find_chromium
+from tests.support.browser import find_chromium
 from tests.support.monitors import demo_client, demo_config, recording_to
+from tests.support.reports import Element, read_page
 
 pytestmark = pytest.mark.real_server
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import DEADLINE_S
-from tests.systems import posix_processes
+from tests.support.systems import posix_processes
 
 STUCK = """
 import asyncio, sys, threading

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import Shell
-from tests.programs import needs_qt
+from tests.support.programs import needs_qt
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, needs_qt]

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.programs import needs_qt
+from tests.support.programs import needs_qt
 
 VERSION = """
 import sys

@@ -25,7 +25,7 @@ from helios_desktop.__main__ import main
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.terminal import app, session
 from helios_desktop.core.sources.net.endpoint import Question
-from tests.cli.scripted import STATUS, Phase, monitor_of, phase
+from tests.support.scripted_monitor import STATUS, Phase, monitor_of, phase
 from helios_desktop.cli.commands import window
 
 async def show(_source, _for_s, _since_ns):

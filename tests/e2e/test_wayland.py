@@ -15,13 +15,13 @@ import pytest
 
 from tests.e2e.conftest import Shell
 from tests.e2e.test_single_instance import is_connected, logs
-from tests.programs import missing, needs_qt, skip_unless_ci
+from tests.support.programs import missing, needs_qt, skip_unless_ci
 
 pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
 
 from helios_desktop.qt.alerts.notification_service import NotificationService
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
-from tests.qt.notification_daemon import session_bus
+from tests.support.notification_daemon import session_bus
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.real_server, needs_qt]

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.recordings.example import write_example
 from tests.e2e.test_without_qt_or_display import run
-from tests.programs import needs_qt
+from tests.support.programs import needs_qt
 
 pytestmark = pytest.mark.slow
 

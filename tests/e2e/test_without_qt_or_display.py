@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import given_time
-from tests.programs import needs_qt
-from tests.systems import bare_environment
+from tests.support.programs import needs_qt
+from tests.support.systems import bare_environment
 
 pytestmark = pytest.mark.slow
 

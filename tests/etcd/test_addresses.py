@@ -29,7 +29,7 @@ def test_endpoint_is_etcd_by_its_port_and_can_be_read_back(text: str, without_fi
 
 
 def test_port_of_each_distribution_is_known() -> None:
-    assert {one.port for one in DISTRIBUTIONS} <= PORTS
+    assert {distribution.port for distribution in DISTRIBUTIONS} <= PORTS
 
 
 def test_other_ports_are_etcd_after_a_known_one_or_as_endpoints() -> None:

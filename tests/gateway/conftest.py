@@ -4,11 +4,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from tests.gateway.served import Served, serving
+from tests.support.gateway import Served, serving
 
 
 @pytest.fixture
 async def served() -> AsyncIterator[Served]:
     """A gateway that sends no periodic messages."""
-    async with serving() as one:
-        yield one
+    async with serving() as item:
+        yield item

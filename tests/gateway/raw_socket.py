@@ -7,7 +7,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, Self
 
-from tests.gateway.served import Served
+from tests.support.gateway import Served
 
 MASK = b"\x01\x02\x03\x04"
 

@@ -14,7 +14,7 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.admission.limits import Limits
 from helios_gateway.cli import main
-from tests.systems import DATA_HOME, posix_files
+from tests.support.systems import DATA_HOME, posix_files
 
 
 @pytest.mark.parametrize(

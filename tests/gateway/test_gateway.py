@@ -14,9 +14,9 @@ import pytest
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.gateway.served import serving
+from tests.support.gateway import serving
+from tests.support.systems import posix_processes
 from tests.support.waiting import until
-from tests.systems import posix_processes
 
 
 async def is_open(url: str) -> bool:

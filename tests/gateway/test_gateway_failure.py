@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 
 from helios_gateway.backend import Notice
-from tests.gateway.served import serving
+from tests.support.gateway import serving
 
 
 async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCaptureFixture) -> None:

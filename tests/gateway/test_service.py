@@ -25,8 +25,8 @@ from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.systems import posix_files, posix_processes
 from tests.support.waiting import until
-from tests.systems import posix_files, posix_processes
 
 READONLY = {"username": "viewer", "password": "viewer123"}
 ADMIN = {"username": "admin", "password": "admin123"}
@@ -46,7 +46,7 @@ class Manager:
         async with asyncio.timeout(60):
             return (await asyncio.get_running_loop().sock_recv(self._socket, 4096)).decode().split("\n")
 
-    def said_more(self) -> bool:
+    def has_more(self) -> bool:
         """Whether a datagram waits; it is dropped."""
         try:
             self._socket.recv(4096)
@@ -129,72 +129,72 @@ def _logging_as_it_was() -> Any:
 
 @posix_processes
 async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None:
-    async with running() as one:
-        sockets = [await one.open() for _ in range(3)]
+    async with running() as item:
+        sockets = [await item.open() for _ in range(3)]
         os.kill(os.getpid(), signal.SIGTERM)
         for opened in sockets:
-            frame = await one.frame_that_ends(opened)
+            frame = await item.frame_that_ends(opened)
             assert (frame.type, frame.data, frame.extra) == (aiohttp.WSMsgType.CLOSE, 1001, "the server is stopping")
             await opened.close()
-        assert await asyncio.wait_for(one.ending, 60) is True
+        assert await asyncio.wait_for(item.ending, 60) is True
 
 
 async def test_shutdown_disconnects_clients_after_the_drain_timeout() -> None:
     config = Config(server=ServerSettings(drain_s=0.1))
-    async with running(config) as one:
+    async with running(config) as item:
         # It never reads, so it never answers the close frame.
-        opened = await one.open()
-        one.service.stop()
-        assert await asyncio.wait_for(one.ending, 60) is True
+        opened = await item.open()
+        item.service.stop()
+        assert await asyncio.wait_for(item.ending, 60) is True
         assert not opened.closed
 
 
 async def test_shutdown_without_clients_is_immediate() -> None:
-    async with running(Config(server=ServerSettings(drain_s=3600))) as one:
-        one.service.stop()
-        assert await asyncio.wait_for(one.ending, 60) is True
+    async with running(Config(server=ServerSettings(drain_s=3600))) as item:
+        item.service.stop()
+        assert await asyncio.wait_for(item.ending, 60) is True
 
 
 @posix_processes
 async def test_second_signal_stops_immediately() -> None:
-    async with running(Config(server=ServerSettings(drain_s=3600))) as one:
-        opened = await one.open()
+    async with running(Config(server=ServerSettings(drain_s=3600))) as item:
+        opened = await item.open()
         os.kill(os.getpid(), signal.SIGINT)
-        await until(lambda: one.gateway.health.is_draining)
-        assert not one.ending.done()
+        await until(lambda: item.gateway.health.is_draining)
+        assert not item.ending.done()
         assert not opened.closed
         os.kill(os.getpid(), signal.SIGINT)
-        assert await asyncio.wait_for(one.ending, 60) is True
+        assert await asyncio.wait_for(item.ending, 60) is True
 
 
 async def test_failed_task_stops_the_service_with_an_error() -> None:
-    async with running() as one:
+    async with running() as item:
 
         def break_down(_elapsed_s: float) -> None:
             raise RuntimeError("broken on purpose")
 
-        cluster = one.gateway.cluster
+        cluster = item.gateway.cluster
         assert isinstance(cluster, SimulatedCluster)
         cluster._advance = break_down  # type: ignore[method-assign, assignment]
-        assert await asyncio.wait_for(one.ending, 60) is False
+        assert await asyncio.wait_for(item.ending, 60) is False
 
 
 @posix_processes
 async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest.LogCaptureFixture) -> None:
-    async with running() as one:
-        opened = await one.open()
+    async with running() as item:
+        opened = await item.open()
         page = {"Origin": "https://page.example"}
-        async with one.http.get(f"{one.url}/admin/cluster/status", headers=page) as answer:
+        async with item.http.get(f"{item.url}/admin/cluster/status", headers=page) as answer:
             assert answer.status == 403
         with pytest.raises(aiohttp.WSServerHandshakeError):
-            await one.open(READONLY)
+            await item.open(READONLY)
         access = msgspec.structs.replace(Config().access, readonly_may_watch=True)
-        one.result.append(Config(server=ServerSettings(allowed_origins=("https://page.example",)), access=access))
+        item.result.append(Config(server=ServerSettings(allowed_origins=("https://page.example",)), access=access))
         os.kill(os.getpid(), signal.SIGHUP)
-        await until(lambda: one.gateway.access.is_allowed_origin("https://page.example"))
-        async with one.http.get(f"{one.url}/admin/cluster/status", headers=page) as answer:
+        await until(lambda: item.gateway.access.is_allowed_origin("https://page.example"))
+        async with item.http.get(f"{item.url}/admin/cluster/status", headers=page) as answer:
             assert answer.status == 401
-        await (await one.open(READONLY)).close()
+        await (await item.open(READONLY)).close()
         await opened.send_json({"type": "ping"})
         assert (await opened.receive_json(timeout=60))["type"] == "pong"
         await opened.close()
@@ -203,16 +203,16 @@ async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest
 
 async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins() -> None:
     access = msgspec.structs.replace(Config().access, readonly_may_watch=True)
-    async with running() as one:
-        one.result.append(Config(access=access))
-        one.service.reload()
-        watching, opened = await one.open(READONLY), await one.open()
-        one.service.reload()
+    async with running() as item:
+        item.result.append(Config(access=access))
+        item.service.reload()
+        watching, opened = await item.open(READONLY), await item.open()
+        item.service.reload()
         await watching.send_json({"type": "ping"})
         assert (await watching.receive_json(timeout=60))["type"] == "pong"
-        one.result.append(Config())
-        one.service.reload()
-        assert (await one.frame_that_ends(watching)).data == 4403
+        item.result.append(Config())
+        item.service.reload()
+        assert (await item.frame_that_ends(watching)).data == 4403
         await opened.send_json({"type": "ping"})
         assert (await opened.receive_json(timeout=60))["type"] == "pong"
         await watching.close()
@@ -220,14 +220,14 @@ async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins()
 
 
 async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFixture) -> None:
-    async with running() as one:
-        one.result.append(Config(server=ServerSettings(port=9999, node="all"), log=LogSettings(level="error")))
-        one.service.reload()
+    async with running() as item:
+        item.result.append(Config(server=ServerSettings(port=9999, node="all"), log=LogSettings(level="error")))
+        item.service.reload()
         assert logging.getLogger().level == logging.ERROR
-        one.result.append(Config(server=ServerSettings(port=9999, node="all")))
-        one.service.reload()
+        item.result.append(Config(server=ServerSettings(port=9999, node="all")))
+        item.service.reload()
         assert logging.getLogger().level == logging.WARNING
-        one.service.reload()
+        item.service.reload()
     named = [record.message for record in caplog.records if "restart helios-gateway" in record.message]
     # The first time only errors were to be logged.
     assert named == ["restart helios-gateway to apply changes to server.port, server.node"] * 2
@@ -237,12 +237,12 @@ async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFi
 async def test_invalid_configuration_is_logged_and_changes_nothing(
     wrong: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async with running() as one:
-        opened = await one.open()
-        rules = one.gateway.access.rules
-        one.result.append(wrong)
-        one.service.reload()
-        assert one.gateway.access.rules is rules
+    async with running() as item:
+        opened = await item.open()
+        rules = item.gateway.access.rules
+        item.result.append(wrong)
+        item.service.reload()
+        assert item.gateway.access.rules is rules
         await opened.send_json({"type": "ping"})
         assert (await opened.receive_json(timeout=60))["type"] == "pong"
         await opened.close()
@@ -268,36 +268,36 @@ def test_reload_applies_all_reloadable_keys() -> None:
 
 @pytest.fixture(params=[pytest.param(kind, marks=posix_files) for kind in ("path", "abstract")])
 def manager(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
-    one = Manager(tmp_path / "notify" if request.param == "path" else f"@helios-{os.getpid()}")
-    yield one
-    one.close()
+    item = Manager(tmp_path / "notify" if request.param == "path" else f"@helios-{os.getpid()}")
+    yield item
+    item.close()
 
 
 async def test_systemd_is_notified_of_start_reload_and_stop(manager: Manager) -> None:
     config = Config(server=ServerSettings(drain_s=60))
-    async with running(config, environment={"NOTIFY_SOCKET": manager.path}) as one:
+    async with running(config, environment={"NOTIFY_SOCKET": manager.path}) as item:
         assert await manager.result() == ["READY=1", "STATUS=serving"]
-        one.service.reload()
+        item.service.reload()
         reloading, instant = await manager.result()
         assert reloading == "RELOADING=1"
         assert instant.startswith("MONOTONIC_USEC=")
         assert int(instant.partition("=")[2]) > 0
         assert await manager.result() == ["READY=1"]
-        one.result.append(ConfigError("wrong"))
-        one.service.reload()
+        item.result.append(ConfigError("wrong"))
+        item.service.reload()
         assert (await manager.result())[0] == "RELOADING=1"
         assert await manager.result() == ["READY=1"]
-        one.service.stop()
+        item.service.stop()
         stopping, status, patience = await manager.result()
         assert (stopping, status) == ("STOPPING=1", "STATUS=waiting for clients to disconnect")
         # Otherwise the unit's timeout would kill it while clients are still disconnecting.
         assert int(patience.removeprefix("EXTEND_TIMEOUT_USEC=")) > 60_000_000
-        await one.ending
+        await item.ending
 
 
 async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Manager) -> None:
     environment = {"NOTIFY_SOCKET": manager.path, "WATCHDOG_USEC": "20000", "WATCHDOG_PID": str(os.getpid())}
-    async with running(environment=environment) as one:
+    async with running(environment=environment) as item:
         assert (await manager.result())[0] == "READY=1"
         for _ in range(3):
             assert await manager.result() == ["WATCHDOG=1"]
@@ -308,16 +308,16 @@ async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Man
             nonlocal asked_times
             asked_times += 1
             if asked_times == 1:
-                while manager.said_more():
+                while manager.has_more():
                     pass
             if asked_times == 4:
                 asked.set()
             return False
 
-        one.gateway.health.is_alive = stand_still  # type: ignore[method-assign]
+        item.gateway.health.is_alive = stand_still  # type: ignore[method-assign]
         async with asyncio.timeout(60):
             await asked.wait()
-        assert not manager.said_more()
+        assert not manager.has_more()
 
 
 async def test_watchdog_deadline_outlasts_several_missed_pings(manager: Manager) -> None:
@@ -355,10 +355,10 @@ def test_signal_handlers_are_removed_at_the_end() -> None:
     }
 
     async def serve_once() -> None:
-        async with running() as one:
+        async with running() as item:
             assert signal.getsignal(signal.SIGHUP) != handlers[signal.SIGHUP]
-            one.service.stop()
-            await one.ending
+            item.service.stop()
+            await item.ending
 
     asyncio.run(serve_once())
     assert {number: signal.getsignal(number) for number in handlers} == handlers

@@ -10,7 +10,7 @@ import pytest
 
 from helios_packaging import documents
 from helios_packaging.documents import DESKTOP, GATEWAY, commands
-from tests.programs import find_program
+from tests.support.programs import find_program
 
 pytestmark = pytest.mark.slow
 

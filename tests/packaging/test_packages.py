@@ -14,8 +14,8 @@ import pytest
 
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
-from tests.cli.command_line import parse
-from tests.programs import find_program
+from tests.support.command_line import parse
+from tests.support.programs import find_program
 
 pytestmark = pytest.mark.slow
 
@@ -44,7 +44,7 @@ from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.plugins import register_plugins
-from tests.cli.terminal.played import PlayedMonitor
+from tests.support.terminal import PlayedMonitor
 
 register_plugins()
 

@@ -13,8 +13,8 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.style.theme import load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import journal, written
-from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
+from tests.support.recordings import journal, written
 from tests.support.window import main_window
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
@@ -49,16 +49,16 @@ def _no_automatic_collection() -> None:
 
 
 @pytest.fixture
-def story() -> Story:
+def fake() -> FakeCluster:
     """Return a cluster of which nothing is known yet."""
-    return Story()
+    return FakeCluster()
 
 
 @pytest.fixture
-def live(story: Story) -> Story:
+def live(fake: FakeCluster) -> FakeCluster:
     """Return a cluster that is live and well."""
-    story.go_live()
-    return story
+    fake.go_live()
+    return fake
 
 
 @pytest.fixture
@@ -94,7 +94,7 @@ async def window(hidden_window: MainWindow) -> MainWindow:
 
 
 @pytest.fixture
-async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[Story]:
+async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Return a cluster that is live and recorded: twenty seconds ago node2 took over from node1."""
     made = await journal(tmp_path / "demo.journal")
     await written(made)

@@ -1,8 +1,8 @@
 """Clusters of any size, reported by gateways with the documented API."""
 
 from helios_desktop.core.model.observation import Phase
-from tests.core.cluster.scene import latency, peer
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
+from tests.support.fold_driver import latency, peer
 
 
 class Ring:
@@ -10,23 +10,23 @@ class Ring:
 
     def __init__(self, count: int = 3, names: tuple[str, ...] = ()) -> None:
         self.names = names or tuple(f"node{number + 1}" for number in range(count))
-        self.story = Story()
+        self.fake = FakeCluster()
         self.leaders = {self.names[0]: 4}
         """Who says that it leads which term."""
         self.down: frozenset[str] = frozenset()
         self.stuck: frozenset[str] = frozenset()
         self.commit = 104_000
         for name in self.names:
-            self.story.phase(name, Phase.SYNCING)
-            self.story.phase(name, Phase.LIVE)
+            self.fake.phase(name, Phase.SYNCING)
+            self.fake.phase(name, Phase.LIVE)
         self.beat()
 
     def beat(self, beats: int = 1, entries: int = 120) -> None:
         """Let five seconds pass, in which so many entries are committed; then all gateways send status and latency."""
         for _beat in range(beats):
             for _second in range(5):
-                self.story.now_s += 1
-                self.story.tick()
+                self.fake.now_s += 1
+                self.fake.tick()
             self.commit += entries
             for number, name in enumerate(self.names):
                 if name not in self.down:
@@ -36,7 +36,7 @@ class Ring:
 
     def _report(self, name: str, number: int) -> None:
         term = max(self.leaders.values(), default=5)
-        leader = next((one for one, led in self.leaders.items() if led == term), "")
+        leader = next((item for item, led in self.leaders.items() if led == term), "")
         behind = 2_400 if name in self.stuck else number % 3
         status = {
             "node_id": name,
@@ -45,14 +45,14 @@ class Ring:
             "commit_index": self.commit - (0 if name in self.leaders else behind),
             "last_applied": self.commit - behind,
             "leader": name if name in self.leaders else leader,
-            "peers": [one for one in self.names if one != name],
+            "peers": [item for item in self.names if item != name],
         }
-        self.story.frame(name, "status", status)
+        self.fake.frame(name, "status", status)
 
     def _measure(self, name: str) -> None:
-        others = [one for one in self.names if one != name]
+        others = [item for item in self.names if item != name]
         peers = [
-            peer(one, reachable=one not in self.down, errors=7 * (one in self.down), p50=0.4 + 0.17 * number)
-            for number, one in enumerate(others)
+            peer(other, reachable=other not in self.down, errors=7 * (other in self.down), p50=0.4 + 0.17 * number)
+            for number, other in enumerate(others)
         ]
-        self.story.frame(name, "latency", latency(*peers))
+        self.fake.frame(name, "latency", latency(*peers))

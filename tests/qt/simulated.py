@@ -1,4 +1,4 @@
-"""A simulated cluster that sends to a `Story` what the demo's gateway would: for pictures, the same at each run."""
+"""A simulated cluster that sends a `FakeCluster` what the demo's gateway would. It is the same at each run."""
 
 from typing import Any
 
@@ -13,18 +13,18 @@ from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStoppe
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.qt.scene import START_S, Story
+from tests.support.fakes import START_S, FakeCluster
 
 STEPS_A_SECOND = 10
 
 
-class SimulatedStory:
+class SimulatedFake:
     """Nothing happens by itself but load and snapshots: `run` lets time go by, `fault` does something to it."""
 
     def __init__(self, *, seed: int = 7, nodes: int = 3, appender: JournalAppender | None = None) -> None:
-        self.story = Story(appender=appender)
+        self.fake = FakeCluster(appender=appender)
         self.cluster = SimulatedCluster(
-            Simulation(seed=seed, nodes=nodes, is_calm=True), now_ns=lambda: self.story.now_ns
+            Simulation(seed=seed, nodes=nodes, is_calm=True), now_ns=lambda: self.fake.now_ns
         )
         self.cluster.listen(self._see)
         self._second = 0
@@ -34,17 +34,17 @@ class SimulatedStory:
     @property
     def leader(self) -> str:
         """Who leads, as the window sees it."""
-        return str(self.story.monitor.state.health.leader)
+        return str(self.fake.monitor.state.health.leader)
 
     async def run(self, seconds: int) -> None:
         """Let time go by, with the messages that come by the clock."""
         for _second in range(seconds):
             for _step in range(STEPS_A_SECOND):
-                self.story.now_s += 1 / STEPS_A_SECOND
+                self.fake.now_s += 1 / STEPS_A_SECOND
                 await self.cluster.apply(AdvanceTime(1 / STEPS_A_SECOND))
             self._second += 1
-            self.story.now_s = float(START_S + self._second)
-            self.story.tick()
+            self.fake.now_s = float(START_S + self._second)
+            self.fake.tick()
             self._connect()
             for number, node in enumerate(self.cluster.members()):
                 if self.cluster.is_running(node) and (latency := self.cluster.latency(node)):
@@ -53,7 +53,7 @@ class SimulatedStory:
                     self._status(node)
                 if (self._second + number) % 10 == 0 and self.cluster.is_running(node):
                     self._frame(node, "uptime", self.cluster.uptime(node))
-        self.story.now_s += 0.2
+        self.fake.now_s += 0.2
 
     async def fault(self, fault: Fault) -> None:
         """Do it, now."""
@@ -61,9 +61,9 @@ class SimulatedStory:
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe at all gateways, as the sessions do."""
-        self.story.monitor.subscribe(topics)
+        self.fake.monitor.subscribe(topics)
         for node in self.cluster.members():
-            self.story.sent_subscribe(node, topics)
+            self.fake.sent_subscribe(node, topics)
 
     def _connect(self) -> None:
         """Connect to members that are new, as the demo does."""
@@ -71,7 +71,7 @@ class SimulatedStory:
             if node not in self._connected:
                 self._connected.add(node)
                 for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
-                    self.story.phase(node, phase)
+                    self.fake.phase(node, phase)
                 self._status(node)
 
     def _see(self, notice: Notice) -> None:
@@ -94,8 +94,8 @@ class SimulatedStory:
             self._frame(node, "error", NO_STATUS)
 
     def _frame(self, node: str, message_type: str, body: Any) -> None:
-        if topic_of(message_type) not in {None, *self.story.monitor.topics}:
+        if topic_of(message_type) not in {None, *self.fake.monitor.topics}:
             return
-        at = moment(self.story.now_ns, TimeStyle.UTC).isoformat()
+        at = moment(self.fake.now_ns, TimeStyle.UTC).isoformat()
         text = encode({"type": message_type, "timestamp": at, "data": body}).decode()
-        self.story.see(Observation(node, 1, self.story.now_ns, Kind.FRAME, text))
+        self.fake.see(Observation(node, 1, self.fake.now_ns, Kind.FRAME, text))

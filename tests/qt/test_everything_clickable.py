@@ -32,15 +32,15 @@ from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
-from tests.qt.recordings import NODES, open_recorder, written
-from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
+from tests.support.recordings import NODES, open_recorder, written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.stage import PROFILES
 from tests.tools.pictures import is_loaded
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]
+pytestmark = pytest.mark.slow
 
 STATES: Final = ("start", "live", "fault", "faults", "why", "node", "event", "paused", "incident", "file", "clusters")
 _POLL_S: Final = 0.02
@@ -53,11 +53,11 @@ Control = tuple[str, Callable[[], None]]
 class Visit:
     """A window. What it asks of the fake program counts as visible, because a real one shows it."""
 
-    def __init__(self, folder: Path, story: Story) -> None:
+    def __init__(self, folder: Path, fake: FakeCluster) -> None:
         for left_over in QApplication.topLevelWidgets():  # it would count as the effect of every click
             left_over.hide()
         self._tasks_before = asyncio.all_tasks()
-        self._story, self._topics = story, story.monitor.topics
+        self._summary, self._topics = fake, fake.monitor.topics
         self._host, self._demo, self._stopped = FakeHost(folder), FakeDemo(), list[object]()
         self._host.saved_clusters.save(PROFILES[0])
         self._settings = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
@@ -71,14 +71,14 @@ class Visit:
 
     async def enter(self, state: str) -> None:
         """Bring the window to one of `STATES`. Filters and settings stay as the clicks have left them."""
-        window, monitor = self.window, self._story.monitor
+        window, monitor = self.window, self._summary.monitor
         navigator, panels = window.view.navigator, window.panels
         if window.command_controller.palette.isVisible():
             user.press(window, "Esc")
         if state == "start":
             navigator.show_start_page()
         else:
-            cluster = self._host.opened[0] if self._host.opened else self._host.open(self._story)
+            cluster = self._host.opened[0] if self._host.opened else self._host.open(self._summary)
             cluster.demo = self._demo
             navigator.show(cluster)
             navigator.go_live()
@@ -133,7 +133,7 @@ class Visit:
 
     def look(self) -> tuple[QImage, object]:
         """Return what the user sees, without hover and focus, which a dead control gets too. Fields keep it."""
-        window, host, monitor = self.window, self._host, self._story.monitor
+        window, host, monitor = self.window, self._host, self._summary.monitor
         if (focused := QApplication.focusWidget()) is not None and not isinstance(focused, QLineEdit):
             focused.clearFocus()
         QApplication.sendEvent(window.windowHandle(), QEvent(QEvent.Type.Leave))
@@ -158,7 +158,7 @@ class Visit:
         """Close the window, and undo what it did to the cluster."""
         await self._stack.aclose()
         QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
-        self._story.monitor.subscribe(self._topics)
+        self._summary.monitor.subscribe(self._topics)
 
 
 def controls(window: MainWindow) -> dict[str, Callable[[], None]]:
@@ -216,8 +216,8 @@ async def dead_controls(
         await cluster.run(40)
 
     async def visit(state: str) -> Visit:
-        await written(cluster.story)
-        made = Visit(Path(mkdtemp(dir=tmp_path)), cluster.story)
+        await written(cluster.fake)
+        made = Visit(Path(mkdtemp(dir=tmp_path)), cluster.fake)
         await made.open(qapp)
         await made.enter(state)
         return made
@@ -253,7 +253,7 @@ async def dead_controls(
         return dead
 
     yield click_all
-    await cluster.story.monitor.close_recording()
+    await cluster.fake.monitor.close_recording()
 
 
 async def test_every_control_does_something_visible(dead_controls: Callable[..., Awaitable[list[str]]]) -> None:

@@ -17,8 +17,8 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
+from tests.support.systems import posix_processes
 from tests.support.waiting import until
-from tests.systems import posix_processes
 
 pytestmark = pytest.mark.slow
 

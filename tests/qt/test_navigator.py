@@ -18,32 +18,30 @@ from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.qt import navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import events_of, written
-from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story, show
 from tests.qt.user import choose_action, click, opened, press
 from tests.qt.window.steps import click_event
+from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, show
+from tests.support.recordings import events_of, written
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 @pytest.fixture
-def story(recorded: Story) -> Story:
+def fake(recorded: FakeCluster) -> FakeCluster:
     """Give a recorded cluster that has had an election."""
     return recorded
 
 
 @pytest.fixture
-async def window(story: Story, demo: FakeDemo, window: MainWindow) -> MainWindow:
+async def window(fake: FakeCluster, demo: FakeDemo, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    show(window.view, story.monitor, demo)
+    show(window.view, fake.monitor, demo)
     return window
 
 
 @pytest.fixture
-async def replaying(window: MainWindow, story: Story) -> MainWindow:
+async def replaying(window: MainWindow, fake: FakeCluster) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
-    window.view.navigator.seek(story.now_ns - 30 * NS)
+    window.view.navigator.seek(fake.now_ns - 30 * NS)
     await until(lambda: window.view.replay is not None)
     return window
 
@@ -64,13 +62,13 @@ def is_at(window: MainWindow, at_ns: int) -> bool:
 
 
 @pytest.mark.slow
-async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow, story: Story) -> None:
+async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow, fake: FakeCluster) -> None:
     assert replaying.view.source is replay_of(replaying)
-    assert replaying.view.live is story.monitor
+    assert replaying.view.live is fake.monitor
     assert replay_of(replaying).state.health.leader == "node1"
-    assert story.monitor.state.health.leader == "node2"
-    story.now_s += 5
-    story.status("node2", leader="node2", term=5, commit=900_000)
+    assert fake.monitor.state.health.leader == "node2"
+    fake.now_s += 5
+    fake.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
     assert replaying.panels.nodes.tiles["node1"].tile.state == "Leader"
     assert replaying.panels.header.live.text().startswith("Now: node1 is unreachable")
@@ -85,8 +83,8 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
 
 
 @pytest.mark.slow
-async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story) -> None:
-    at_ns = story.now_ns - 12 * NS
+async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, fake: FakeCluster) -> None:
+    at_ns = fake.now_ns - 12 * NS
     replaying.view.navigator.seek(at_ns)
     await until(lambda: is_at(replaying, at_ns))
     replaying.pacer.refresh()
@@ -95,7 +93,7 @@ async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow
 
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["key", "button", "menu"])
-async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, way: str) -> None:
+async def test_three_ways_lead_back_to_live(replaying: MainWindow, fake: FakeCluster, way: str) -> None:
     match way:
         case "key":
             press(replaying, "Ctrl+L")
@@ -104,79 +102,79 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
             click(replaying.panels.header.pause)
         case "menu":
             choose_action(replaying.commands["view.live"])
-    assert replaying.view.source is story.monitor
+    assert replaying.view.source is fake.monitor
     assert replaying.windowTitle() == "Demo [DEMO] · Helios"
     assert replaying.panels.header.badge.text() == "DEMO"
 
 
 @pytest.mark.slow
 async def test_going_live_cancels_a_replay_that_is_being_opened(
-    window: MainWindow, story: Story, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, fake: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.view.navigator.seek(story.now_ns - 30 * NS)
+    window.view.navigator.seek(fake.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
     press(window, "Ctrl+L")
     opened.may_end.set()
     await until(lambda: opened.closed == 1)
-    assert window.view.source is story.monitor
+    assert window.view.source is fake.monitor
     # The history bar dragged back to its end means the present, too.
     opened.may_end.clear()
-    window.view.navigator.seek(story.now_ns - 30 * NS)
+    window.view.navigator.seek(fake.now_ns - 30 * NS)
     await until(lambda: opened.begun == 2)
-    window.view.navigator.seek(story.now_ns)
+    window.view.navigator.seek(fake.now_ns)
     opened.may_end.set()
     await until(lambda: opened.closed == 2)
-    assert window.view.source is story.monitor
+    assert window.view.source is fake.monitor
 
 
 @pytest.mark.slow
 async def test_seek_while_a_replay_is_being_opened_is_applied(
-    window: MainWindow, story: Story, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, fake: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.view.navigator.seek(story.now_ns - 30 * NS)
+    window.view.navigator.seek(fake.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    window.view.navigator.seek(story.now_ns - 10 * NS)
+    window.view.navigator.seek(fake.now_ns - 10 * NS)
     opened.may_end.set()
-    await until(lambda: window.view.replay is not None and is_at(window, story.now_ns - 10 * NS))
+    await until(lambda: window.view.replay is not None and is_at(window, fake.now_ns - 10 * NS))
 
 
 @pytest.mark.slow
-async def test_selection_stays_when_entering_and_leaving_a_replay(window: MainWindow, story: Story) -> None:
+async def test_selection_stays_when_entering_and_leaving_a_replay(window: MainWindow, fake: FakeCluster) -> None:
     def chosen() -> tuple[int | None, str]:
         panel, shown = window.panels.timeline, window.panels.inspector.shown
         row = panel.rows.current
         return row.event if row else None, "" if shown is None else shown.type
 
-    assert story.monitor.recording_path is not None
-    lost, elected = (events_of(story.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change"))
+    assert fake.monitor.recording_path is not None
+    lost, elected = (events_of(fake.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change"))
     await click_event(window, lost)
     await until(lambda: chosen() == (lost, "leader_lost"))
-    window.view.navigator.seek(story.now_ns - 30 * NS)
+    window.view.navigator.seek(fake.now_ns - 30 * NS)
     await until(lambda: window.view.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
-    assert is_at(window, story.now_ns - 30 * NS)
+    assert is_at(window, fake.now_ns - 30 * NS)
     await click_event(window, elected)
     await until(lambda: chosen() == (elected, "leader_change"))
     press(window, "Ctrl+L")
     await until(lambda: chosen() == (elected, "leader_change"))
-    assert window.view.source is story.monitor
+    assert window.view.source is fake.monitor
     assert not window.view.is_paused
     # Numbers of another file are of other events.
-    show(window.view, Story(name="other").monitor)
+    show(window.view, FakeCluster(name="other").monitor)
     assert chosen() == (None, "")
-    show(window.view, story.monitor)
+    show(window.view, fake.monitor)
     assert chosen() == (None, "")
 
 
 @pytest.mark.slow
 async def test_a_recording_without_anything_live_is_closed_instead(
-    window: MainWindow, story: Story, tmp_path: Path
+    window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
     show(window.view, None)
-    assert story.monitor.recording_path is not None
-    window.view.navigator.open_file(await open_replay(story.monitor.recording_path, story.monitor.config))
+    assert fake.monitor.recording_path is not None
+    window.view.navigator.open_file(await open_replay(fake.monitor.recording_path, fake.monitor.config))
     assert window.panels.header.pause.text() == "Close recording"
     click(window.panels.header.pause)
     assert window.pages.currentWidget() is window.start_page
@@ -196,10 +194,10 @@ class SameJournal(SpyMonitor):
 
 @pytest.mark.slow
 async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
-    replaying: MainWindow, story: Story
+    replaying: MainWindow, fake: FakeCluster
 ) -> None:
-    successor = SameJournal(story.monitor.config, lambda: story.now_ns)
-    successor.journal = story.monitor.recording_path
+    successor = SameJournal(fake.monitor.config, lambda: fake.now_ns)
+    successor.journal = fake.monitor.recording_path
     replay = replay_of(replaying)
     cluster = replaying.view.navigator.cluster
     assert cluster is not None
@@ -212,7 +210,7 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
 
 @pytest.mark.slow
 async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> None:
-    other = Story(name="other", environment="")
+    other = FakeCluster(name="other", environment="")
     show(replaying.view, other.monitor)
     assert replaying.view.replay is None
     assert replaying.windowTitle() == "other · Helios"
@@ -222,9 +220,9 @@ async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> No
 
 
 @pytest.mark.slow
-async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: Story) -> None:
+async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, fake: FakeCluster) -> None:
     replay, moves = replay_of(replaying), QSignalSpy(replaying.view.navigator.moved)
-    first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
+    first_ns, last_ns = replay.first_ns, fake.now_ns - 5 * NS
     for part in range(200, -1, -1):
         replaying.view.navigator.seek(first_ns + (last_ns - first_ns) * part // 200)
     await until(lambda: is_at(replaying, first_ns))
@@ -258,7 +256,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow) -> N
 
 @pytest.mark.slow
 async def test_no_control_of_a_replay_reaches_the_cluster(
-    replaying: MainWindow, host: FakeHost, story: Story, demo: FakeDemo
+    replaying: MainWindow, host: FakeHost, fake: FakeCluster, demo: FakeDemo
 ) -> None:
     assert not replaying.panels.demo.isVisible()
     for action in (
@@ -276,18 +274,18 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
                 click(button)
     press(replaying, "Ctrl+R")
     assert replaying.view.replay is not None
-    assert (story.monitor.asked, story.monitor.reconnects, story.monitor.disconnects) == ([], 0, 0)
+    assert (fake.monitor.asked, fake.monitor.reconnects, fake.monitor.disconnects) == ([], 0, 0)
     assert (demo.faults, host.configs, host.demos) == ([], [], 0)
 
 
 @pytest.mark.slow
-async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story) -> None:
+async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, fake: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
-        story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    story.now_s += 5
-    story.tick()
-    await written(story)
-    window.view.navigator.seek(story.now_ns - 3 * NS)
+        fake.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    fake.now_s += 5
+    fake.tick()
+    await written(fake)
+    window.view.navigator.seek(fake.now_ns - 3 * NS)
     await until(lambda: window.view.replay is not None)
     window.pacer.refresh()
     assert window.panels.banner.isVisible()
@@ -300,12 +298,12 @@ async def test_past_connection_problem_is_shown_without_actions(window: MainWind
 
 @pytest.mark.slow
 async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incident(
-    window: MainWindow, host: FakeHost, story: Story, tmp_path: Path
+    window: MainWindow, host: FakeHost, fake: FakeCluster, tmp_path: Path
 ) -> None:
     incident = write_example(path := tmp_path / "example.helios")
-    window.view.navigator.open_file(await open_replay(path, story.monitor.config))
+    window.view.navigator.open_file(await open_replay(path, fake.monitor.config))
     window.view.navigator.open_worst_incident()
-    window.view.navigator.follow_clusters([host.open(Story(name="other"))])
+    window.view.navigator.follow_clusters([host.open(FakeCluster(name="other"))])
     await until(lambda: window.view.incident == incident)
 
 
@@ -361,16 +359,16 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 
 @pytest.mark.slow
 async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
-    replaying: MainWindow, story: Story
+    replaying: MainWindow, fake: FakeCluster
 ) -> None:
     path = replay_of(replaying).recording_path
-    await story.monitor.close_recording()
+    await fake.monitor.close_recording()
     spoil(path)
     replaying.view.navigator.seek(0)
     await until(replaying.panels.banner.isVisible)
     assert path.name in replaying.panels.banner.text
     replaying.view.navigator.go_live()
-    assert replaying.view.source is story.monitor
+    assert replaying.view.source is fake.monitor
 
 
 class Opening:

@@ -13,11 +13,11 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt import shown
 from helios_desktop.qt.shown import AllClusters, File, Live, Past, Paused, Shown, ShownIncident, StartPage
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
 
 
 def live_cluster(name: str) -> Live:
-    cluster = OpenCluster(Story(name=name).monitor.config)
+    cluster = OpenCluster(FakeCluster(name=name).monitor.config)
     cluster.monitor = Mock(
         name=name, recording_path=Path(f"{name}.journal"), state=f"state of {name}", now_ns=lambda: 7
     )

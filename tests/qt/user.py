@@ -118,7 +118,7 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
 
 def choose_action(action: QAction) -> None:
     """Click through the menu bar to the entry of an action."""
-    holder = next(one for one in action.associatedObjects() if isinstance(one, QMenu | QMenuBar))
+    holder = next(owner for owner in action.associatedObjects() if isinstance(owner, QMenu | QMenuBar))
     if isinstance(holder, QMenu):
         choose_action(holder.menuAction())
     click(holder, holder.actionGeometry(action).center())

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import DARK, Theme
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost
+from tests.support.fakes import FakeHost
 
 
 @asynccontextmanager

@@ -23,7 +23,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.plugins import register_plugins
-from tests.e2e.etcd.cluster import Cluster, EtcdError
+from tests.support.etcd.cluster import Cluster, EtcdError
 
 CALM_S: Final = 55
 FAULT_S: Final = 30
@@ -44,7 +44,7 @@ async def record(folder: Path) -> list[Observation]:
     cluster, observations = Cluster(folder), list[Observation]()
     try:
         await cluster.start()
-        addresses = tuple(parse_address(f"etcd://127.0.0.1:{one.port}") for one in cluster.members.values())
+        addresses = tuple(parse_address(f"etcd://127.0.0.1:{member.port}") for member in cluster.members.values())
         config = ClusterConfig("Example", addresses, Credentials())
         monitor = Monitor(config, now_ns=make_clock(), rng=random.SystemRandom())
         monitor.listen(lambda observation, _events: observations.append(observation))

@@ -107,7 +107,7 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
             turns_s.append(time.thread_time())
             levels.add(healthy.state.health.level.value)
         first = next(iter(hostile.state.observers.values()))
-        causes = {one.connection.cause for one in hostile.state.observers.values()}
+        causes = {observer.connection.cause for observer in hostile.state.observers.values()}
     server.stdin.close()
     await server.wait()
     gc.collect()  # an exception that no one has retrieved is logged now
@@ -116,8 +116,10 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
     is_fine = is_fine and not errors.found and Cause.INTERNAL_ERROR not in causes
     load = (turns_s[-1] - turns_s[0]) / seconds
     cost = f"lag {1000 * lag_s:4.0f} ms, CPU {load:4.0%}, +{growth_mib:3.0f} MiB"
-    said = " ".join([first.connection.cause, first.connection.detail[:60], *errors.found[:1]])
-    sys.stdout.write(f"{'ok  ' if is_fine else 'HARM'} {attack:26} {cost}, other cluster {'/'.join(levels)}; {said}\n")
+    stated = " ".join([first.connection.cause, first.connection.detail[:60], *errors.found[:1]])
+    sys.stdout.write(
+        f"{'ok  ' if is_fine else 'HARM'} {attack:26} {cost}, other cluster {'/'.join(levels)}; {stated}\n"
+    )
     return is_fine
 
 

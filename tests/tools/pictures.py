@@ -31,14 +31,14 @@ from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Slow, Start, Stop
-from tests.core.cluster.scene import START_S as CAPTURED_S
-from tests.etcd.live.captures import START_NS as ETCD_START_NS
-from tests.etcd.live.captures import observations
 from tests.qt import user
-from tests.qt.real_cluster import GATEWAYS, replay
-from tests.qt.recordings import written
-from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
+from tests.support.captured_cluster import GATEWAYS, replay
+from tests.support.etcd.captures import START_NS as ETCD_START_NS
+from tests.support.etcd.captures import observations
+from tests.support.fakes import NS, START_S, FakeCluster, FakeDemo, FakeHost
+from tests.support.fold_driver import START_S as CAPTURED_S
+from tests.support.recordings import written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.small_png import save_small
@@ -50,28 +50,28 @@ _FIRST_PX: Final = (1280, 800)  # of the window at its first start
 _TURNS: Final = 30
 
 
-def follower() -> Story:
+def follower() -> FakeCluster:
     """One gateway, of a follower: it knows neither its leader nor anything of the others."""
-    story = Story("http://10.20.0.11:8443", name="10.20.0.11:8443", environment="", start_s=CAPTURED_S)
-    replay(story, "steady_follower_60s_header.jsonl", GATEWAYS["node-1"], 60.0)
-    return story
+    fake = FakeCluster("http://10.20.0.11:8443", name="10.20.0.11:8443", environment="", start_s=CAPTURED_S)
+    replay(fake, "steady_follower_60s_header.jsonl", GATEWAYS["node-1"], 60.0)
+    return fake
 
 
 # Simulated clusters. Each gets a folder, in which it may keep a journal.
 
 
-async def election(_folder: Path) -> Story:
+async def election(_folder: Path) -> FakeCluster:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
-    return made.story
+    return made.fake
 
 
-async def tutorial(folder: Path, steps: int) -> Story:
+async def tutorial(folder: Path, steps: int) -> FakeCluster:
     """The demo with its journal, after so many steps of the tutorial: a latency spike, and a stopped leader."""
-    made = SimulatedStory(appender=await _open_recorder(folder))
+    made = SimulatedFake(appender=await _open_recorder(folder))
     await made.run(66)
     await made.fault(Stop(first := made.leader))
     await made.run(40)
@@ -85,22 +85,22 @@ async def tutorial(folder: Path, steps: int) -> Story:
     if steps >= 2:
         await made.fault(Stop(made.leader))
         await made.run(30)
-    await written(made.story)
-    return made.story
+    await written(made.fake)
+    return made.fake
 
 
-async def slow_disk(_folder: Path) -> Story:
+async def slow_disk(_folder: Path) -> FakeCluster:
     """A real etcd cluster whose leader lost an election because its disk was slow."""
     ports = (12379, 22379, 32379)
-    story = Story(
+    fake = FakeCluster(
         *(f"etcd://127.0.0.1:{port}" for port in ports), name="etcd", environment="", start_s=ETCD_START_NS / NS
     )
     for observation in observations("slow_disk_election"):
         if observation.received_ns > ETCD_START_NS + 50 * NS:
             break
-        story.now_s = observation.received_ns / NS
-        story.see(observation)
-    return story
+        fake.now_s = observation.received_ns / NS
+        fake.see(observation)
+    return fake
 
 
 async def _open_recorder(folder: Path) -> JournalAppender:
@@ -110,25 +110,25 @@ async def _open_recorder(folder: Path) -> JournalAppender:
     return appender
 
 
-async def no_quorum(_folder: Path) -> Story:
+async def no_quorum(_folder: Path) -> FakeCluster:
     """Two of three are stopped."""
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(100)
     first, second = [node for node in made.cluster.members() if node != made.leader]
     await made.fault(Stop(first))
     await made.run(15)
     await made.fault(Stop(second))
     await made.run(30)
-    return made.story
+    return made.fake
 
 
-async def cut_off(_folder: Path) -> Story:
+async def cut_off(_folder: Path) -> FakeCluster:
     """The leader no longer reaches the others, which elect a new one."""
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(100)
     await made.fault(Partition((made.leader,)))
     await made.run(40)
-    return made.story
+    return made.fake
 
 
 # What is done in the window before the picture. Each gives what is to be seen of it, or lies over it.
@@ -209,13 +209,13 @@ def is_loaded(timeline: TimelinePanel) -> bool:
 class DocsPicture:
     """start: the cluster, with a folder for its journal; take: what is to be seen of the window on it, of this size."""
 
-    start: Callable[[Path], Awaitable[Story]]
+    start: Callable[[Path], Awaitable[FakeCluster]]
     take: Callable[[MainWindow], Awaitable[QPixmap]] = whole
     size: tuple[int, int] = SIZE_PX
     theme: Theme = DARK
 
 
-async def _follower(_folder: Path) -> Story:
+async def _follower(_folder: Path) -> FakeCluster:
     return follower()
 
 
@@ -239,8 +239,8 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
     """Write one."""
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
-        host, story = FakeHost(Path(home)), await picture.start(Path(home))
-        opened = host.open(story)
+        host, fake = FakeHost(Path(home)), await picture.start(Path(home))
+        opened = host.open(fake)
         if opened.config.environment == "DEMO":
             opened.demo = FakeDemo()
         async with main_window(host, app, settings, picture.theme) as window:
@@ -249,7 +249,7 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
             window.show()
             await settle(window)
             save_small((await picture.take(window)).toImage(), path)
-        await story.monitor.close_recording()
+        await fake.monitor.close_recording()
 
 
 def main(arguments: list[str]) -> int:

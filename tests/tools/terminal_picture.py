@@ -32,7 +32,7 @@ async def terminal_picture(source: ClusterSource, choices: Choices, size: tuple[
             styled = ((character, segment.style) for segment in strip for character in segment.text)
             for column, (character, style) in enumerate(styled):
                 assert style
-                colours = [QColor(one.get_truecolor().hex) for one in (style.color, style.bgcolor) if one]
+                colours = [QColor(item.get_truecolor().hex) for item in (style.color, style.bgcolor) if item]
                 colour, background = reversed(colours) if style.reverse else colours
                 cell = QRectF(column * _WIDTH_PX, row * _HEIGHT_PX, _WIDTH_PX, _HEIGHT_PX)
                 painter.fillRect(cell, background)

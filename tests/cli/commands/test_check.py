@@ -18,7 +18,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.cli.scripted import OutputStream
+from tests.support.scripted_monitor import OutputStream
 
 ONE, TWO = "127.0.0.1:8443", "127.0.0.1:8444"
 START_NS = 1_705_314_600_123_456_789

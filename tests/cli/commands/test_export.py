@@ -22,9 +22,9 @@ from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.formatting import date_time_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
-from tests.cli.scripted import STATUS, cluster_of, phase
-from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.support.files import names_in
+from tests.support.journals import NS, START_NS, scenario, write_journal
+from tests.support.scripted_monitor import STATUS, cluster_of, phase
 from tests.support.waiting import until
 
 
@@ -49,7 +49,7 @@ async def run(
 def recording(tmp_path: Path) -> Path:
     """A minute with an election in the middle."""
     path = tmp_path / "in" / "a.helios"
-    write_journal(path, story(60, elections=(30,)))
+    write_journal(path, scenario(60, elections=(30,)))
     return path
 
 

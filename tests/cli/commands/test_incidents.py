@@ -17,32 +17,32 @@ from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
-from tests.cli.scripted import monitor_of
-from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
-from tests.core.export.story import write_journal
+from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
+from tests.support.journals import write_journal
+from tests.support.scripted_monitor import monitor_of
 
 pytestmark = pytest.mark.slow
 
 
-def run(scene: Scene, seconds: int, *stopped: str) -> None:
+def run(driver: FoldDriver, seconds: int, *stopped: str) -> None:
     """Let time pass. The leader reports every 5 s when each member last responded."""
     for node in stopped:
-        scene.frame(node, "error", STOPPED)
+        driver.frame(node, "error", STOPPED)
     for second in range(1, seconds + 1):
-        scene.wait(1)
+        driver.wait(1)
         if second % 5 == 0:
-            scene.beat_with_contacts(but=stopped)
+            driver.beat_with_contacts(but=stopped)
 
 
 @pytest.fixture
 def observations() -> list[Observation]:
     """Two incidents, each 100 s after the one before. The second one is not over."""
-    scene = three_live()
-    run(scene, 20)
-    run(scene, 20, "node2")
-    run(scene, 80)
-    run(scene, 20, "node3")
-    return scene.observations
+    driver = three_live()
+    run(driver, 20)
+    run(driver, 20, "node2")
+    run(driver, 80)
+    run(driver, 20, "node3")
+    return driver.observations
 
 
 async def show(path: Path, **options: Any) -> list[str]:
@@ -73,9 +73,9 @@ async def test_json_has_cause_times_and_duration(observations: list[Observation]
 
 async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path) -> None:
     path, out, err = tmp_path / "a.helios", io.StringIO(), io.StringIO()
-    scene = three_live()
-    run(scene, 20)
-    write_journal(path, scene.observations)
+    driver = three_live()
+    run(driver, 20)
+    write_journal(path, driver.observations)
     await incidents_of_recording(path, IncidentsOptions(), out=out, err=err, colour=False)
     first, second = err.getvalue().splitlines()
     assert out.getvalue() == ""
@@ -104,24 +104,24 @@ async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
 
 
 async def test_incident_whose_trouble_was_over_ends_with_the_recording(tmp_path: Path) -> None:
-    scene = three_live()
-    run(scene, 20)
-    run(scene, 20, "node2")
-    run(scene, 15)
-    assert scene.state.open_incidents
-    write_journal(tmp_path / "a.helios", scene.observations)
+    driver = three_live()
+    run(driver, 20)
+    run(driver, 20, "node2")
+    run(driver, 15)
+    assert driver.state.open_incidents
+    write_journal(tmp_path / "a.helios", driver.observations)
     (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
     assert record["until"] == record["faults"][0]["until"] is not None
 
 
 async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path) -> None:
-    scene = three_live()
-    run(scene, 20)
-    run(scene, 20, "node2")
+    driver = three_live()
+    run(driver, 20)
+    run(driver, 20, "node2")
     for node in ("node1", "node2", "node3"):
-        scene.phase(node, Phase.BACKOFF)
-    scene.wait(200)
-    write_journal(tmp_path / "a.helios", scene.observations)
+        driver.phase(node, Phase.BACKOFF)
+    driver.wait(200)
+    write_journal(tmp_path / "a.helios", driver.observations)
     (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
     assert record["until"] is None
     assert 20 <= record["duration_s"] < 60

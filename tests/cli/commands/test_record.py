@@ -22,10 +22,10 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
-from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
 from tests.support.files import names_in
+from tests.support.scripted_monitor import STATUS, OutputStream, cluster_of, phase
+from tests.support.systems import posix_files
 from tests.support.waiting import until
-from tests.systems import posix_files
 
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:

@@ -22,7 +22,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.failures import explain
-from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
+from tests.support.scripted_monitor import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
 WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").summary[:-1]
 PONG = '{"type":"pong","timestamp":"2024-01-15T10:30:01Z"}\n'

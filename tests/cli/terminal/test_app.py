@@ -10,9 +10,9 @@ from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal.app import Lines, TerminalView
 from helios_desktop.cli.terminal.page import Choices, selected_row
 from helios_desktop.cli.terminal.view_state import ViewReader
-from tests.cli.terminal.played import REAL_NAMES, PlayedMonitor, captured
-from tests.core.cluster.incidents.builders import incident_of
-from tests.core.export.story import story
+from tests.support.incidents import incident_of
+from tests.support.journals import scenario
+from tests.support.terminal import REAL_NAMES, PlayedMonitor, captured
 
 
 def view_of(monitor: PlayedMonitor, choices: Choices | None = None) -> TerminalView:
@@ -47,7 +47,7 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
 
 @pytest.mark.slow
 async def test_why_shows_the_selected_incident_also_if_a_newer_one_begins() -> None:
-    played = story(400, elections=[20, 200, 380])
+    played = scenario(400, elections=[20, 200, 380])
     monitor = PlayedMonitor(played[:600])
     view = view_of(monitor)
     async with view.run_test(size=(120, 35)) as pilot:

@@ -6,9 +6,9 @@ import numpy as np
 
 from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, trace
 from helios_desktop.core.cluster.history.series import Series
-from tests.cli.terminal.played import PlayedMonitor, screen
-from tests.core.cluster.guide import GATEWAY, Guide
-from tests.guide_server import EXAMPLES
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_server import EXAMPLES
+from tests.support.terminal import PlayedMonitor, screen
 
 AXIS = TimeAxis(now_s=99, step_s=10, columns=10)
 

@@ -8,9 +8,9 @@ from helios_desktop.cli.terminal.cells import as_ascii
 from helios_desktop.cli.terminal.page import Choices, Mode
 from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.model.timestamps import NS
-from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
-from tests.core.export.story import story
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.polled import PolledCluster
+from tests.support.journals import scenario
+from tests.support.terminal import DOMAIN, PlayedMonitor, captured, screen
 
 MODES: tuple[Mode, ...] = ("overview", "why", "events", "help")
 
@@ -43,7 +43,7 @@ def test_smallest_terminal_has_all_panels_with_fewer_columns(slow_disk: PlayedMo
 
 @pytest.mark.parametrize("size", [(200, 50), (80, 24), (80, 23), (61, 19), (40, 12), (20, 5)])
 def test_each_panel_fills_any_size_and_has_an_ascii_form(slow_disk: PlayedMonitor, size: tuple[int, int]) -> None:
-    for monitor in (slow_disk, PlayedMonitor(), PlayedMonitor(story(20, elections=[10]))):
+    for monitor in (slow_disk, PlayedMonitor(), PlayedMonitor(scenario(20, elections=[10]))):
         for mode in MODES:
             text = screen(monitor, *size, Choices(mode))
             assert as_ascii(text).isascii()

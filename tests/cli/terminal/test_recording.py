@@ -9,7 +9,7 @@ from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.recording import show_recording_view
 from helios_desktop.core.recordings.given_files import as_recording
 from tests.cli.terminal.test_app import shown
-from tests.etcd.logs.real_logs import REAL
+from tests.support.etcd.real_logs import REAL
 
 
 async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

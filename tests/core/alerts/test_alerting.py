@@ -16,14 +16,14 @@ from helios_desktop.core.model.observation import ClockChange, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver
 
 DAY = datetime.fromisoformat("2026-12-18T12:00:00+00:00")
 NIGHT = datetime.fromisoformat("2026-12-18T23:00:00+00:00")
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
-class ClusterWithMonitor(Scene):
+class ClusterWithMonitor(FoldDriver):
     """A cluster with a monitor, whose three gateways report every 5 s, and its alerts."""
 
     def __init__(self, settings: AlertSettings, path: Path | None = None) -> None:

@@ -29,7 +29,7 @@ from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check_results import Outcome
-from tests.systems import NO_SUCH_FILE, posix_files
+from tests.support.systems import NO_SUCH_FILE, posix_files
 
 KEY = "SECRET-KEY"
 SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0

@@ -11,9 +11,9 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Writes
-from tests.core.cluster.incidents.builders import incident_of
-from tests.core.cluster.scene import NS, STOPPED, three_live
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.fold_driver import NS, STOPPED, three_live
+from tests.support.incidents import incident_of
 
 START_NS = 1_800_000_000 * NS
 
@@ -49,129 +49,129 @@ def passed_s(alert: Alert) -> float:
 
 
 def test_short_problem_of_the_monitor_is_no_alert() -> None:
-    story = ConditionSequence()
-    assert story.go(10, "not_recording") == story.go(1) == []
-    assert [alert.kind for alert in story.go(11, "not_recording")] == ["not_recording"]
+    sequence = ConditionSequence()
+    assert sequence.go(10, "not_recording") == sequence.go(1) == []
+    assert [alert.kind for alert in sequence.go(11, "not_recording")] == ["not_recording"]
 
 
 def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
-    cluster.scene.frame("node3", "error", STOPPED)
+    cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(2, but=("node3",))
-    cluster.scene.beat_with_contacts(but=())
+    cluster.driver.beat_with_contacts(but=())
     cluster.wait(40)
-    types = [event.type for event in cluster.scene.events if event.type.startswith("incident")]
+    types = [event.type for event in cluster.driver.events if event.type.startswith("incident")]
     assert types == ["incident", "incident_changed", "incident_resolved"]
     assert cluster.changed == []
 
 
 def test_alert_gets_a_higher_severity_once_and_keeps_it() -> None:
-    story = ConditionSequence()
-    (begun,) = story.go(10, "incident")
-    (worse,) = story.go(10, "incident", severity=Severity.CRITICAL)
+    sequence = ConditionSequence()
+    (begun,) = sequence.go(10, "incident")
+    (worse,) = sequence.go(10, "incident", severity=Severity.CRITICAL)
     assert (worse.number, begun.severity, worse.severity) == (begun.number, Severity.WARNING, Severity.CRITICAL)
-    assert story.go(10, "incident") == []
-    assert story.go(10, "incident", severity=Severity.CRITICAL) == []
+    assert sequence.go(10, "incident") == []
+    assert sequence.go(10, "incident", severity=Severity.CRITICAL) == []
 
 
 def test_resolved_alert_has_its_duration() -> None:
-    story = ConditionSequence()
-    (begun,) = story.go(20, "incident")
+    sequence = ConditionSequence()
+    (begun,) = sequence.go(20, "incident")
     assert begun.until_ns is None
-    (over,) = story.go(30)
+    (over,) = sequence.go(30)
     assert (over.number, passed_s(over)) == (begun.number, 20)
-    assert story.alerts.active == {}
-    assert story.alerts.resolved == (over,)
+    assert sequence.alerts.active == {}
+    assert sequence.alerts.resolved == (over,)
 
 
 def test_flapping_condition_is_one_alert() -> None:
-    story = ConditionSequence()
-    story.go(5, "incident")
+    sequence = ConditionSequence()
+    sequence.go(5, "incident")
     for _ in range(4):
-        story.go(2)
-        story.go(2, "incident")
-    assert len(story.news) == 1
-    (alert,) = story.alerts.active.values()
+        sequence.go(2)
+        sequence.go(2, "incident")
+    assert len(sequence.news) == 1
+    (alert,) = sequence.alerts.active.values()
     assert alert.times == 5
-    assert story.go(60) == []
-    assert [one.times for one in story.go(1)] == [5]
+    assert sequence.go(60) == []
+    assert [item.times for item in sequence.go(1)] == [5]
 
 
 def test_recurring_alert_within_ten_minutes_continues_the_old_one() -> None:
-    story = ConditionSequence()
-    story.go(11, "not_recording")
-    story.go(60)
-    (again,) = story.go(11, "not_recording")
+    sequence = ConditionSequence()
+    sequence.go(11, "not_recording")
+    sequence.go(60)
+    (again,) = sequence.go(11, "not_recording")
     assert (again.times, again.number) == (2, 2)
-    assert story.alerts.resolved == ()
-    story.go(700)
-    (again,) = story.go(11, "not_recording")
+    assert sequence.alerts.resolved == ()
+    sequence.go(700)
+    (again,) = sequence.go(11, "not_recording")
     assert again.times == 1
-    assert len(story.alerts.resolved) == 1
+    assert len(sequence.alerts.resolved) == 1
 
 
 def test_unknown_condition_neither_begins_nor_ends_an_alert() -> None:
-    story = ConditionSequence()
-    story.go(5, "incident")
-    assert story.go(100, unknown=frozenset({"incident"})) == []
-    (over,) = story.go(10)
+    sequence = ConditionSequence()
+    sequence.go(5, "incident")
+    assert sequence.go(100, unknown=frozenset({"incident"})) == []
+    (over,) = sequence.go(10)
     assert over.until_ns is not None
     assert over.until_ns - over.after_ns == 101 * NS
 
 
 def test_alert_does_not_end_while_its_condition_is_unknown() -> None:
-    story = ConditionSequence()
-    story.go(20, "observer_lost")
-    story.go(1)
-    assert story.go(60, unknown=frozenset({"observer_lost"})) == []
-    assert story.go(5, "observer_lost") == []
-    assert len(story.news) == 1
+    sequence = ConditionSequence()
+    sequence.go(20, "observer_lost")
+    sequence.go(1)
+    assert sequence.go(60, unknown=frozenset({"observer_lost"})) == []
+    assert sequence.go(5, "observer_lost") == []
+    assert len(sequence.news) == 1
 
 
 def test_no_alert_right_after_this_machine_was_suspended() -> None:
-    story = ConditionSequence()
-    story.go(1, "observer_lost")
-    story.now_ns += 8 * 3600 * NS
-    assert story.go(12, "observer_lost") == []
-    assert story.go(5) == []
-    assert len(story.go(16, "observer_lost")) == 1
+    sequence = ConditionSequence()
+    sequence.go(1, "observer_lost")
+    sequence.now_ns += 8 * 3600 * NS
+    assert sequence.go(12, "observer_lost") == []
+    assert sequence.go(5) == []
+    assert len(sequence.go(16, "observer_lost")) == 1
 
 
 def test_time_that_goes_back_holds_back_neither_an_alert_nor_an_end() -> None:
-    story = ConditionSequence()
-    story.go(20, "observer_lost")
-    story.go(2, "not_recording")
-    story.now_ns -= 8 * 3600 * NS
-    news = story.go(10, "not_recording")
-    assert {(one.kind, one.until_ns is None) for one in news} == {("observer_lost", False), ("not_recording", True)}
+    sequence = ConditionSequence()
+    sequence.go(20, "observer_lost")
+    sequence.go(2, "not_recording")
+    sequence.now_ns -= 8 * 3600 * NS
+    news = sequence.go(10, "not_recording")
+    assert {(item.kind, item.until_ns is None) for item in news} == {("observer_lost", False), ("not_recording", True)}
 
 
 class ClusterWithAlerts:
     """A cluster whose gateways report every 5 s, and its alerts."""
 
     def __init__(self) -> None:
-        self.scene = three_live()
+        self.driver = three_live()
         self.alerts = Alerts()
         self.changed: list[Alert] = []
 
     def wait(self, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
         """Let time pass. Nodes in `but` do not report."""
         for second in range(1, seconds + 1):
-            events = self.scene.wait(1)
-            report = find_conditions(self.scene.state, events)
-            self.alerts, changed = check_alerts(self.alerts, report, self.scene.now_ns)
+            events = self.driver.wait(1)
+            report = find_conditions(self.driver.state, events)
+            self.alerts, changed = check_alerts(self.alerts, report, self.driver.now_ns)
             self.changed += changed
             if second % 5 == 0:
-                self.scene.beat_with_contacts(leader, term, but)
+                self.driver.beat_with_contacts(leader, term, but)
 
 
 def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
-    cluster.scene.frame("node1", "error", STOPPED)
+    cluster.driver.frame("node1", "error", STOPPED)
     cluster.wait(1, but=("node1",))
-    cluster.scene.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
+    cluster.driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
     cluster.wait(20, "node2", 2, but=("node1",))
     (begun,) = cluster.changed
     assert begun.text.startswith("node1 is stopped; node2 took over; writes may have paused for up to ")
@@ -190,26 +190,26 @@ def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
 
 
 def test_timers_that_are_always_late_still_lead_to_an_alert() -> None:
-    story = ConditionSequence()
+    sequence = ConditionSequence()
     for _check in range(6):
-        story.now_ns += 10 * NS
-        story.go(1, "observer_lost")
-    assert len(story.news) == 1
+        sequence.now_ns += 10 * NS
+        sequence.go(1, "observer_lost")
+    assert len(sequence.news) == 1
 
 
 def test_alert_of_an_earlier_run_seems_over_only_if_its_members_are_back() -> None:
     cluster = ClusterWithAlerts()
-    cluster.scene.frame("node3", "error", STOPPED)
+    cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node3",))
-    assert seems_over(("incident", "health+"), ["node2"], cluster.scene.state)
-    assert not seems_over(("incident", "health+"), ["node2", "node3"], cluster.scene.state)
+    assert seems_over(("incident", "health+"), ["node2"], cluster.driver.state)
+    assert not seems_over(("incident", "health+"), ["node2", "node3"], cluster.driver.state)
 
 
 def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
     expiring = incident_of(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0)
-    state = replace(cluster.scene.state, open_incidents=(expiring,))
+    state = replace(cluster.driver.state, open_incidents=(expiring,))
     assert seems_over(("incident", "node3"), ["node3"], state)
     assert not seems_over(("incident", "certificate"), ["node3"], state)
 
@@ -217,9 +217,9 @@ def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -
 def test_lost_quorum_is_one_critical_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
-    cluster.scene.frame("node2", "error", STOPPED)
+    cluster.driver.frame("node2", "error", STOPPED)
     cluster.wait(10, but=("node2",))
-    cluster.scene.frame("node3", "error", STOPPED)
+    cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node2", "node3"))
     first, *_second_loss, second = cluster.changed
     assert (first.subject, first.severity) == ("health", Severity.WARNING)
@@ -230,10 +230,10 @@ def test_lost_quorum_is_one_critical_alert() -> None:
 def test_leadership_transfer_is_no_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
-    cluster.scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
-    cluster.scene.beat_with_contacts("node2", 2)
+    cluster.driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
+    cluster.driver.beat_with_contacts("node2", 2)
     cluster.wait(50, "node2", 2)
-    assert "incident_resolved" in [event.type for event in cluster.scene.events]
+    assert "incident_resolved" in [event.type for event in cluster.driver.events]
     assert cluster.changed == []
 
 
@@ -242,9 +242,9 @@ def test_repeated_elections_are_one_alert_with_a_rising_count() -> None:
     texts = []
     for term in range(2, 12):
         leader = ("node1", "node2", "node3")[term % 3]
-        cluster.scene.now_ns += NS // 2  # between two ticks
-        cluster.scene.frame(leader, "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": term})
-        cluster.scene.now_ns -= NS // 2
+        cluster.driver.now_ns += NS // 2  # between two ticks
+        cluster.driver.frame(leader, "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": term})
+        cluster.driver.now_ns -= NS // 2
         cluster.wait(5, leader, term)
         texts += [alert.text for alert in cluster.alerts.active.values()]
     (alert,) = cluster.changed
@@ -262,7 +262,7 @@ conditions = st.builds(
     st.one_of(st.none(), st.integers(START_NS - 100 * NS, START_NS)),
 )
 looks = st.tuples(
-    st.lists(conditions, max_size=3, unique_by=lambda one: one.key),
+    st.lists(conditions, max_size=3, unique_by=lambda item: item.key),
     st.frozensets(st.sampled_from(KINDS), max_size=2),
     st.sampled_from([1, 1, 1, 1, 20, 10_000]),
     st.integers(1, 12),
@@ -282,23 +282,25 @@ def test_each_alert_begins_and_ends_once(
         for _ in range(times):
             now_ns += step_s * NS
             alerts, news = check_alerts(alerts, ConditionReport(tuple(found), unknown), now_ns)
-            for one in news:
-                if one.until_ns is None:
-                    before = lasting.get(one.key)
+            for item in news:
+                if item.until_ns is None:
+                    before = lasting.get(item.key)
                     if before is None:
-                        assert one.number not in numbers
+                        assert item.number not in numbers
                     else:
-                        assert (one.number, one.severity > before.severity) == (before.number, True)
-                    numbers.add(one.number)
-                    lasting[one.key] = one
+                        assert (item.number, item.severity > before.severity) == (before.number, True)
+                    numbers.add(item.number)
+                    lasting[item.key] = item
                 else:
-                    begun = lasting.pop(one.key)
-                    assert begun.number == one.number
-                    assert one.since_ns <= one.after_ns <= one.until_ns <= now_ns
-            assert {key: one.number for key, one in lasting.items()} == {
-                key: one.number for key, one in alerts.active.items()
+                    begun = lasting.pop(item.key)
+                    assert begun.number == item.number
+                    assert item.since_ns <= item.after_ns <= item.until_ns <= now_ns
+            assert {key: item.number for key, item in lasting.items()} == {
+                key: item.number for key, item in alerts.active.items()
             }
             recent = [
-                one.key for one in alerts.resolved if one.kind != "incident" and (one.until_ns or 0) > now_ns - 600 * NS
+                item.key
+                for item in alerts.resolved
+                if item.kind != "incident" and (item.until_ns or 0) > now_ns - 600 * NS
             ]
             assert len(recent) == len(set(recent))

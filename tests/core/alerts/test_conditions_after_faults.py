@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, types
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, types
 
 pytestmark = pytest.mark.slow
 
@@ -28,7 +28,7 @@ class FaultyCluster:
     """
 
     def __init__(self, seed: int, *, is_go_gateway: bool, received: tuple[str, ...] = THREE) -> None:
-        self.scene = Scene()
+        self.driver = FoldDriver()
         self.alerts = Alerts()
         self.term, self.commit, self.second = 1, 100, 0
         self.leader: str | None = "node1"
@@ -43,13 +43,13 @@ class FaultyCluster:
         """Let time pass. An election takes no time, and a status arrives every five seconds."""
         for _ in range(seconds):
             self.second += 1
-            self.scene.wait(1)
+            self.driver.wait(1)
             self._elect()
             self.commit += self._rng.randrange(30) if self.leader else 0
             if self.second % 5 == 0:
                 for node in self._rng.sample(sorted(self._open), len(self._open)):
                     self._send(node)
-            self.alerts, _news = check_alerts(self.alerts, find_conditions(self.scene.state), self.scene.now_ns)
+            self.alerts, _news = check_alerts(self.alerts, find_conditions(self.driver.state), self.driver.now_ns)
 
     def repair(self) -> None:
         """Start all nodes, and connect to all gateways."""
@@ -82,7 +82,7 @@ class FaultyCluster:
                 self.term, self.commit = 1, 1
                 self.repair()
             case "sleep":
-                self.scene.now_ns += self._rng.choice([12, 3_600]) * NS
+                self.driver.now_ns += self._rng.choice([12, 3_600]) * NS
 
     def _elect(self) -> None:
         running = sorted(self._started)
@@ -97,27 +97,27 @@ class FaultyCluster:
     def _connect(self, node: str) -> None:
         if node not in self._open and (node in self._started or not self._is_real):
             self._open.add(node)
-            self.scene.live(self._name(node))
+            self.driver.live(self._name(node))
             self._send(node)
 
     def _lose(self, node: str) -> None:
         if node in self._open:
             self._open.discard(node)
-            self.scene.phase(self._name(node), Phase.BACKOFF, Cause.SERVER_CLOSED)
+            self.driver.phase(self._name(node), Phase.BACKOFF, Cause.SERVER_CLOSED)
 
     def _stop(self, node: str) -> None:
         if self._started.pop(node, None) is None or node not in self._open:
             return
         if self._is_real:
             self._lose(node)
-            self.scene.phase(self._name(node), Phase.BACKOFF, Cause.REFUSED, attempt=2)
+            self.driver.phase(self._name(node), Phase.BACKOFF, Cause.REFUSED, attempt=2)
         else:
-            self.scene.frame(node, "error", STOPPED)
+            self.driver.frame(node, "error", STOPPED)
 
     def _send(self, node: str) -> None:
         role = "Leader" if node == self.leader else "Follower" if self.leader else "Candidate"
         if node not in self._started:
-            self.scene.frame(node, "error", STOPPED)
+            self.driver.frame(node, "error", STOPPED)
         elif self._is_real:
             reported: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
             reported["uptime"] = f"{self.second - self._started[node]}s"
@@ -125,20 +125,20 @@ class FaultyCluster:
                 other["latency"] = (HEALTHY if other["id"] in self._started else FAILING) | self._last_contact(
                     other["id"]
                 )
-            self.scene.frame(self._name(node), "status_update", reported)
+            self.driver.frame(self._name(node), "status_update", reported)
         else:
-            self.scene.status(node, role, self.term, self.commit, self.leader or "")
+            self.driver.status(node, role, self.term, self.commit, self.leader or "")
             if role == "Leader":
                 others = [
                     peer(other, reachable=other in self._started) | self._last_contact(other)
                     for other in THREE
                     if other != node
                 ]
-                self.scene.frame(node, "latency", latency(*others))
+                self.driver.frame(node, "latency", latency(*others))
 
     def _last_contact(self, node: str) -> dict[str, int]:
         """Return when the node last responded, in the Unix time of its leader."""
-        return {"last_contact_unix": self.scene.now_ns // NS if node in self._started else 0}
+        return {"last_contact_unix": self.driver.now_ns // NS if node in self._started else 0}
 
 
 def calmed(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
@@ -149,7 +149,7 @@ def calmed(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
     cluster.go(5)
     cluster.repair()
     cluster.go(60 - cluster.second % 5)
-    return cluster.scene.state
+    return cluster.driver.state
 
 
 lives = st.lists(st.integers(1, 20), max_size=5)
@@ -163,7 +163,7 @@ def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway
     # That a cluster was restored from an older copy stays the most important fact for a while.
     is_lost = bool(state.data_losses)
     expected = Health.CRITICAL if is_lost else Health.HEALTHY
-    assert state.health.level is expected, types(cluster.scene.events)[-20:]
+    assert state.health.level is expected, types(cluster.driver.events)[-20:]
     assert (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
     assert {name: member.role for name, member in state.health.members.items()} == {
         name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE

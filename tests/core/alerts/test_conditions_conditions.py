@@ -7,11 +7,11 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live
 
 
-def found(scene: Scene) -> dict[str, Condition]:
-    return {one.kind: one for one in find_conditions(scene.state).conditions}
+def found(driver: FoldDriver) -> dict[str, Condition]:
+    return {condition.kind: condition for condition in find_conditions(driver.state).conditions}
 
 
 def test_healthy_cluster_has_no_conditions_and_an_empty_state_knows_none() -> None:
@@ -23,67 +23,67 @@ def test_healthy_cluster_has_no_conditions_and_an_empty_state_knows_none() -> No
 
 
 def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
-    scene = three_live()
-    scene.wait(4)
-    scene.beat_with_contacts()
-    stopped_ns = scene.now_ns
-    scene.frame("node3", "error", STOPPED)
-    scene.wait(5)
-    scene.beat_with_contacts(but=("node3",))
-    scene.wait(1)
-    condition = found(scene)["incident"]
+    driver = three_live()
+    driver.wait(4)
+    driver.beat_with_contacts()
+    stopped_ns = driver.now_ns
+    driver.frame("node3", "error", STOPPED)
+    driver.wait(5)
+    driver.beat_with_contacts(but=("node3",))
+    driver.wait(1)
+    condition = found(driver)["incident"]
     assert (condition.subject, condition.severity) == ("health", Severity.WARNING)
     assert condition.text == "node3 is stopped. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
 
 def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
-    scene = three_live()
-    scene.frame("node3", "error", STOPPED)
-    scene.wait(5)
-    scene.beat_with_contacts(but=("node3",))
-    scene.wait(1)
+    driver = three_live()
+    driver.frame("node3", "error", STOPPED)
+    driver.wait(5)
+    driver.beat_with_contacts(but=("node3",))
+    driver.wait(1)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(20)
-    assert found(scene)["incident"].text == "node3 is stopped. It is unknown whether writes work."
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(20)
+    assert found(driver)["incident"].text == "node3 is stopped. It is unknown whether writes work."
 
 
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
-    scene = three_live()
+    driver = three_live()
     for node in THREE:
-        scene.frame(node, "error", STOPPED)
-    scene.wait(20)
-    conditions = find_conditions(scene.state).conditions
-    assert {one.kind for one in conditions} == {"incident"}
+        driver.frame(node, "error", STOPPED)
+    driver.wait(20)
+    conditions = find_conditions(driver.state).conditions
+    assert {condition.kind for condition in conditions} == {"incident"}
     assert conditions[-1].text == "Writes are stopped: node1, node2 and node3 are stopped."
     assert conditions[-1].severity is Severity.CRITICAL
 
 
 def test_lost_gateway_is_a_condition_of_its_own() -> None:
-    scene = three_live()
-    scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    conditions = find_conditions(scene.state)
-    assert [one.key for one in conditions.conditions] == [("observer_lost", "node3")]
+    driver = three_live()
+    driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    conditions = find_conditions(driver.state)
+    assert [condition.key for condition in conditions.conditions] == [("observer_lost", "node3")]
     assert not conditions.unknown
 
 
 def test_all_gateways_lost_is_one_condition() -> None:
-    scene = three_live()
-    scene.frame("node1", "error", STOPPED)
+    driver = three_live()
+    driver.frame("node1", "error", STOPPED)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    conditions = find_conditions(scene.state)
-    assert [one.key for one in conditions.conditions] == [("observer_lost", "")]
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    conditions = find_conditions(driver.state)
+    assert [condition.key for condition in conditions.conditions] == [("observer_lost", "")]
     assert conditions.unknown == {"observer_lost"}
 
 
 def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.beat(but=("node3",))
-    scene.wait(8)
-    assert [one.key for one in find_conditions(scene.state).conditions] == [("observer_lost", "node3")]
+    driver = three_live()
+    driver.wait(5)
+    driver.beat(but=("node3",))
+    driver.wait(8)
+    assert [condition.key for condition in find_conditions(driver.state).conditions] == [("observer_lost", "node3")]
     quiet = three_live()
     for node in THREE:
         quiet.text(node, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
@@ -92,38 +92,38 @@ def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
 
 
 def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
-    scene = three_live()
+    driver = three_live()
     for node in THREE:
-        scene.phase(node, Phase.CLOSED, Cause.ASKED)
-    scene.wait(20)
-    assert found(scene) == {}
+        driver.phase(node, Phase.CLOSED, Cause.ASKED)
+    driver.wait(20)
+    assert found(driver) == {}
 
 
 def test_split_brain_is_a_critical_incident() -> None:
-    scene = three_live()
-    scene.status("node2", "Leader", 1)
-    scene.wait(4)
-    condition = found(scene)["incident"]
+    driver = three_live()
+    driver.status("node2", "Leader", 1)
+    driver.wait(4)
+    condition = found(driver)["incident"]
     assert condition.text.startswith("Split brain: node1 and node2 ")
     assert condition.severity is Severity.CRITICAL
 
 
 def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
-    scene = Scene()
-    scene.live(*(f"{node}:8443" for node in THREE))
+    driver = FoldDriver()
+    driver.live(*(f"{node}:8443" for node in THREE))
     for node in THREE:
-        scene.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
-    scene.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.phase("node3:8443", Phase.BACKOFF, Cause.REFUSED)
-    assert set(found(scene)) == {"observer_lost"}
-    last_s = scene.now_ns // NS
+        driver.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
+    driver.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.phase("node3:8443", Phase.BACKOFF, Cause.REFUSED)
+    assert set(found(driver)) == {"observer_lost"}
+    last_s = driver.now_ns // NS
     for _ in range(3):
-        scene.wait(5)
+        driver.wait(5)
         peers = [
             {"id": node, "latency": {"reachable": True, "last_contact_unix": at_s}}
-            for node, at_s in (("node2", scene.now_ns // NS), ("node3", last_s))
+            for node, at_s in (("node2", driver.now_ns // NS), ("node3", last_s))
         ]
-        scene.real_status("node1:8443", "Leader", node="node1", peers=peers)
-        scene.real_status("node2:8443", node="node2")
-    scene.wait(1)
-    assert set(found(scene)) == {"incident"}
+        driver.real_status("node1:8443", "Leader", node="node1", peers=peers)
+        driver.real_status("node2:8443", node="node2")
+    driver.wait(1)
+    assert set(found(driver)) == {"incident"}

@@ -23,7 +23,7 @@ from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.tasks import in_background
 from tests.core.alerts.test_alerting import DAY, NIGHT, ClusterWithMonitor
 from tests.core.alerts.test_channels import KEY, Chat, chat, environment, python
-from tests.core.cluster.scene import NS
+from tests.support.fold_driver import NS
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -202,9 +202,9 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
         second.is_sending = False
         bodies = []
         for stopped, expected in ((("node3",), []), *[((), ["active"])] * 3, ((), ["active", "resolved"])):
-            for one, other in ((second, first), (first, second)) * 4:
-                one.run(5, but=stopped)
-                other.notifier.merge(one.notifier.shared_log)
+            for item, other in ((second, first), (first, second)) * 4:
+                item.run(5, but=stopped)
+                other.notifier.merge(item.notifier.shared_log)
             bodies += await delivered(second, chat)
             assert statuses(bodies) == expected
     assert len({body["id"] for body in bodies}) == 1

@@ -3,11 +3,11 @@
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, tick
-from tests.core.cluster.scene import NS, THREE, Scene, latency, peer
+from tests.support.fold_driver import NS, THREE, FoldDriver, latency, peer
 
 
 def report(
-    scene: Scene,
+    driver: FoldDriver,
     leader: str = "node1",
     term: int = 1,
     *,
@@ -16,29 +16,29 @@ def report(
     is_writing: bool = True,
 ) -> ClusterHealth:
     """Return the health after three more statuses of `reporting`, while `lost` do not respond to the leader."""
-    since_s = scene.now_ns // NS
-    commit = max((node.commit_index or 0 for node in scene.state.nodes.values()), default=0)
+    since_s = driver.now_ns // NS
+    commit = max((node.commit_index or 0 for node in driver.state.nodes.values()), default=0)
     for _number in range(3):
-        scene.wait(STATUS_PERIOD_S - 1)
+        driver.wait(STATUS_PERIOD_S - 1)
         commit += 5 * is_writing
-        scene.beat(leader, term, commit, but=tuple(node for node in THREE if node not in reporting))
+        driver.beat(leader, term, commit, but=tuple(node for node in THREE if node not in reporting))
         if leader in reporting:
-            seen = {node: since_s if node in lost else scene.now_ns // NS for node in THREE if node != leader}
+            seen = {node: since_s if node in lost else driver.now_ns // NS for node in THREE if node != leader}
             contacts = [peer(node) | {"last_contact_unix": last_s} for node, last_s in seen.items()]
-            scene.frame(leader, "latency", latency(*contacts))
-        scene.wait(1)
-    return scene.state.health
+            driver.frame(leader, "latency", latency(*contacts))
+        driver.wait(1)
+    return driver.state.health
 
 
-def watched(*gateways: str) -> Scene:
+def watched(*gateways: str) -> FoldDriver:
     """Return a healthy cluster, with a connection to these gateways."""
-    scene = Scene()
-    scene.live(*gateways)
-    report(scene, reporting=gateways)
-    return scene
+    driver = FoldDriver()
+    driver.live(*gateways)
+    report(driver, reporting=gateways)
+    return driver
 
 
-def viewed(scene: Scene) -> ClusterState:
+def viewed(driver: FoldDriver) -> ClusterState:
     """Return the state after a tick at the present time, so that the view has all reports."""
-    scene.see(tick(scene.now_ns))
-    return scene.state
+    driver.see(tick(driver.now_ns))
+    return driver.state

@@ -34,7 +34,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from tests.core.journal.life import without_completed
-from tests.examples import examples
+from tests.support.examples import examples
 
 CAPTURES = sorted((Path(__file__).parents[2] / "fixtures/captures").glob("*.jsonl"))
 NS = 1_000_000_000

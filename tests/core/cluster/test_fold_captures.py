@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, Term
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.report import Role
-from tests.core.cluster.scene import NS, START_S, Scene, captured, keep
+from tests.support.fold_driver import NS, START_S, FoldDriver, captured, keep
 
 SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
@@ -40,7 +40,7 @@ class Scenario:
     leader: str | None
     nodes: dict[str, str]
     health: tuple[Health, Writes]
-    story: list[str] = field(default_factory=lambda: [LEADS])
+    changes: list[str] = field(default_factory=lambda: [LEADS])
 
 
 STEADY = Scenario("node-3", THREE, IDLE)
@@ -123,32 +123,33 @@ OTHERS = {
 }
 
 
-def played(path: Path) -> Scene:
-    scene = Scene()
+def played(path: Path) -> FoldDriver:
+    driver = FoldDriver()
     for observation in captured(path):
-        scene.see(observation)
-    return scene
+        driver.see(observation)
+    return driver
 
 
-def story(scene: Scene) -> list[tuple[str, object]]:
+def changes(driver: FoldDriver) -> list[tuple[str, object]]:
     ordinary = ("status", "status_update", "connection", "pong")
-    return [(event.type, event.body) for event in scene.events if event.type not in ordinary]
+    return [(event.type, event.body) for event in driver.events if event.type not in ordinary]
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_captured_scenario_leads_to_the_expected_state_and_events(captures: Path, name: str) -> None:
     expected = SCENARIOS[name]
-    scene = played(captures / f"{name}.jsonl")
-    health = scene.state.health
+    driver = played(captures / f"{name}.jsonl")
+    health = driver.state.health
     nodes = {
-        name: f"{health.members[name].role} {one.term} {one.commit_index}" for name, one in scene.state.nodes.items()
+        name: f"{health.members[name].role} {node.term} {node.commit_index}"
+        for name, node in driver.state.nodes.items()
     }
     assert (health.leader, nodes) == (expected.leader, expected.nodes)
     assert (health.level, health.writes) == expected.health
-    events = [event for event in scene.events if event.type not in SILENT]
+    events = [event for event in driver.events if event.type not in SILENT]
     rows = [f"{'ƒ ' if event.is_derived else ''}{event.type} {summary(event)}" for event in events]
-    assert len(rows) == len(expected.story)
-    assert [row for row, begin in zip(rows, expected.story, strict=True) if not row.startswith(begin)] == []
+    assert len(rows) == len(expected.changes)
+    assert [row for row, begin in zip(rows, expected.changes, strict=True) if not row.startswith(begin)] == []
 
 
 def test_every_capture_has_a_scenario(captures: Path) -> None:
@@ -156,8 +157,8 @@ def test_every_capture_has_a_scenario(captures: Path) -> None:
 
 
 def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
-    scene = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
-    reported = story(scene)
+    driver = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    reported = changes(driver)
     assert reported[0] == ("leader_change", LeaderChange(None, "node-1", 2))
     assert reported[2:5] == [
         ("state_change", StateChange("Follower", "Leader", 3)),
@@ -167,9 +168,9 @@ def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
     # It was started again. There is no connection to its gateway here, but the new leader reaches it.
     reach = [(name, body.node_id) for name, body in reported if isinstance(body, NodeReach)]
     assert reach == [("node_unreachable", "node-1"), ("node_reachable", "node-1")]
-    assert [led.leader for led in scene.state.leaderships] == ["node-1", "node-2"]
-    node3 = scene.node("node-3")
-    assert (scene.state.health.members["node-3"].role, node3.lag, node3.address) == (
+    assert [led.leader for led in driver.state.leaderships] == ["node-1", "node-2"]
+    node3 = driver.node("node-3")
+    assert (driver.state.health.members["node-3"].role, node3.lag, node3.address) == (
         Role.FOLLOWER,
         0,
         "127.0.0.1:17002",
@@ -179,33 +180,33 @@ def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
 
 
 def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> None:
-    scene = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
-    series = scene.series.get(SeriesKey("peer", "node-3", "p50", rpc=ALL_RPCS))
+    driver = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    series = driver.series.get(SeriesKey("peer", "node-3", "p50", rpc=ALL_RPCS))
     assert series is not None
     assert [round(at - START_S) for at in series.breaks_s] == [7]
     assert (series.values > 0).all()
 
 
 def test_node_without_quorum_raises_its_term_and_proves_nothing_about_its_peers(captures: Path) -> None:
-    scene = Scene()
+    driver = FoldDriver()
     for observation in captured(captures / "no_quorum_candidate_loop.jsonl"):
         if observation.received_ns < (START_S + 30) * NS:
-            scene.see(observation)
-    reported = story(scene)
+            driver.see(observation)
+    reported = changes(driver)
     # The push contained neither: the old role is known from before, the term from the next status.
     assert reported[0] == ("state_change", StateChange("Follower", "Candidate", 4))
     assert [body for name, body in reported if name == "term_change"][:2] == [TermChange(1, 4), TermChange(4, 7)]
     assert "node_unreachable" not in [name for name, _body in reported]
-    assert (scene.state.health.leader, scene.state.leaderships) == (None, ())
+    assert (driver.state.health.leader, driver.state.leaderships) == (None, ())
     # The others may have elected a leader without it.
-    assert scene.state.health.writes is Writes.UNKNOWN
+    assert driver.state.health.writes is Writes.UNKNOWN
 
 
-def peer_changes(scene: Scene) -> list[tuple[str, str, bool]]:
+def peer_changes(driver: FoldDriver) -> list[tuple[str, str, bool]]:
     """Return change, peer, and whether the event was inferred."""
     return [
         (event.body.event_type, event.body.peer_id, event.is_derived)
-        for event in scene.events
+        for event in driver.events
         if isinstance(event.body, PeerChange)
     ]
 
@@ -213,7 +214,7 @@ def peer_changes(scene: Scene) -> list[tuple[str, str, bool]]:
 def test_each_peer_change_is_one_event(captures: Path) -> None:
     observations = captured(captures / "peer_added_removed.jsonl")
     first_status = next(seen.text for seen in observations if '"status"' in seen.text)
-    pushed, unpushed = Scene(), Scene()
+    pushed, unpushed = FoldDriver(), FoldDriver()
     for observation in observations:
         pushed.see(observation)
         if '"peer_change"' not in observation.text:
@@ -222,30 +223,30 @@ def test_each_peer_change_is_one_event(captures: Path) -> None:
     assert peer_changes(unpushed) == [("added", "node-4", True)]
     derived = next(event for event in unpushed.events if event.type == "peer_change")
     assert derived.body == PeerChange("node-4", "added", "127.0.0.1:17003")
-    for scene in (pushed, unpushed):
+    for driver in (pushed, unpushed):
         # The capture ends with the fourth peer. The leader's old list removes it again.
-        scene.text("gateway:8443", first_status)
-        assert peer_changes(scene)[1:] == [("removed", "node-4", True)]
-        assert list(scene.state.nodes) == ["node-1", "node-2", "node-3"]
+        driver.text("gateway:8443", first_status)
+        assert peer_changes(driver)[1:] == [("removed", "node-4", True)]
+        assert list(driver.state.nodes) == ["node-1", "node-2", "node-3"]
 
 
 def test_leader_reports_lag_latency_and_reachability_of_its_peers(captures: Path) -> None:
-    scene = played(captures / "steady_leader_60s_query.jsonl")
-    peers = [node for node in scene.state.nodes.values() if node.id != scene.state.health.leader]
+    driver = played(captures / "steady_leader_60s_query.jsonl")
+    peers = [node for node in driver.state.nodes.values() if node.id != driver.state.health.leader]
     assert len(peers) == 2
     for node in peers:
-        assert (scene.state.health.members[node.id].reachability, node.lag) == (Reachability.REACHABLE, 0)
+        assert (driver.state.health.members[node.id].reachability, node.lag) == (Reachability.REACHABLE, 0)
         assert node.latency is not None
-    assert scene.state.health.tolerance == 1
-    assert scene.state.term == scene.state.leaderships[-1].term
+    assert driver.state.health.tolerance == 1
+    assert driver.state.term == driver.state.leaderships[-1].term
 
 
 def test_push_completes_a_snapshot_that_was_inferred_from_a_status(captures: Path) -> None:
     observations = captured(captures / "snapshot.jsonl")
-    scene = Scene()
+    driver = FoldDriver()
     found: list[Event] = []
     for observation in observations:
-        found += [event for event in scene.see(observation) if event.type == "snapshot" and event.node == "node-2"]
+        found += [event for event in driver.see(observation) if event.type == "snapshot" and event.node == "node-2"]
     _none_yet, derived, completed = found
     assert (derived.is_derived, derived.completes) == (True, None)
     assert isinstance(derived.body, Snapshot)
@@ -255,7 +256,7 @@ def test_push_completes_a_snapshot_that_was_inferred_from_a_status(captures: Pat
     assert (completed.is_derived, completed.at_ns, completed.after_ns) == (False, derived.at_ns, derived.after_ns)
     assert isinstance(completed.body, Snapshot)
     assert completed.body.duration_ms == 1
-    assert [event.type for event in scene.events].count("snapshot") == 2
+    assert [event.type for event in driver.events].count("snapshot") == 2
 
 
 @pytest.mark.slow
@@ -263,11 +264,11 @@ def test_folding_a_capture_is_deterministic(captures: Path) -> None:
     files = sorted(captures.glob("*.jsonl"))
     assert files
     for path in files:
-        scene = played(path)
+        driver = played(path)
         state = ClusterState()
         events: list[Event] = []
-        for observation in scene.observations:
+        for observation in driver.observations:
             state, more = fold(state, observation)
             keep(events, more)
-        assert state == scene.state
-        assert events == scene.events
+        assert state == driver.state
+        assert events == driver.events

@@ -19,7 +19,7 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import RestCall
-from tests.core.cluster.scene import THREE, Scene, real_data, types
+from tests.support.fold_driver import THREE, FoldDriver, real_data, types
 
 TOO_MANY = [f"peer{number}" for number in range(3_000)]
 STATS = {"count": 1, "avg_value_ms": 1.0, "min_value_ms": 1.0, "max_value_ms": 1.0, "p50_value_ms": 1.0}
@@ -30,62 +30,62 @@ def guide_status(node: str, peers: list[str], commit: int = 1) -> dict[str, obje
     return {"node_id": node, "state": "Leader", "term": 6, "commit_index": commit, "leader": node, "peers": peers}
 
 
-def live() -> Scene:
-    scene = Scene()
-    scene.live("node1")
-    return scene
+def live() -> FoldDriver:
+    driver = FoldDriver()
+    driver.live("node1")
+    return driver
 
 
 @pytest.mark.parametrize("is_real", [False, True])
 def test_status_with_too_many_members_is_counted_but_does_not_change_them(*, is_real: bool) -> None:
-    scene = live()
-    scene.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
+    driver = live()
+    driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     data = real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)) if is_real else guide_status("node1", TOO_MANY, 2)
-    assert types(scene.frame("node1", "status", data)) == []
-    assert scene.state.members.keys() == set(THREE)
-    assert scene.commit_index == 2
-    assert scene.observer("node1").traffic.counters.partly_parsed == 1
-    assert types(scene.frame("node1", "status", guide_status("node1", ["node2", "node3"], 3))) == []
+    assert types(driver.frame("node1", "status", data)) == []
+    assert driver.state.members.keys() == set(THREE)
+    assert driver.commit_index == 2
+    assert driver.observer("node1").traffic.counters.partly_parsed == 1
+    assert types(driver.frame("node1", "status", guide_status("node1", ["node2", "node3"], 3))) == []
 
 
 def test_added_members_do_not_exceed_the_limit() -> None:
-    scene = live()
-    scene.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
+    driver = live()
+    driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     for name in TOO_MANY[: MAX_MEMBERS + 5]:
-        scene.frame("node1", "peer_change", {"peer_id": name, "event_type": "added"})
-    assert len(scene.state.members) == MAX_MEMBERS
+        driver.frame("node1", "peer_change", {"peer_id": name, "event_type": "added"})
+    assert len(driver.state.members) == MAX_MEMBERS
 
 
 def test_role_history_of_many_removed_members_is_dropped() -> None:
-    scene = live()
+    driver = live()
     for begin in (0, 90, 180):
-        scene.frame("node1", "status", guide_status("node1", TOO_MANY[begin : begin + 90]))
-        scene.wait(5)
-    assert len(scene.state.role_spans) == 91 + MAX_REMOVED
+        driver.frame("node1", "status", guide_status("node1", TOO_MANY[begin : begin + 90]))
+        driver.wait(5)
+    assert len(driver.state.role_spans) == 91 + MAX_REMOVED
 
 
 def test_many_metric_and_rpc_names_stay_within_limits() -> None:
-    scene = live()
-    scene.frame("node1", "status", guide_status("node1", ["node2"]))
+    driver = live()
+    driver.frame("node1", "status", guide_status("node1", ["node2"]))
     for begin in range(0, 3 * MAX_METRICS, 1_000):
         metrics = {f"metric{begin + number}": {"type": "gauge", "value": 1} for number in range(1_000)}
-        scene.frame("node1", "custom_metrics", metrics)
+        driver.frame("node1", "custom_metrics", metrics)
     for begin in range(0, MAX_SERIES + 100, 100):
-        scene.frame("node1", "latency", {"aggregated": {f"rpc{begin + number}": STATS for number in range(100)}})
-    scene.frame("node1", "latency", {"aggregated": {LONG: STATS}})
-    many_metrics = scene.observer("node1").report.metrics
+        driver.frame("node1", "latency", {"aggregated": {f"rpc{begin + number}": STATS for number in range(100)}})
+    driver.frame("node1", "latency", {"aggregated": {LONG: STATS}})
+    many_metrics = driver.observer("node1").report.metrics
     assert many_metrics is not None
     assert len(many_metrics.value.metrics) == MAX_METRICS
-    assert len(scene.series.keys()) <= MAX_SERIES + len(scene.state.members)
-    assert not any(key.name == LONG for key, _series in scene.series.items())
+    assert len(driver.series.keys()) <= MAX_SERIES + len(driver.state.members)
+    assert not any(key.name == LONG for key, _series in driver.series.items())
 
 
 def test_rest_response_with_too_many_members_is_counted() -> None:
-    scene = live()
-    scene.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
-    assert scene.state.members.keys() == set(THREE)
-    assert scene.observer("node1").traffic.counters.partly_parsed == 1
+    driver = live()
+    driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
+    assert driver.state.members.keys() == set(THREE)
+    assert driver.observer("node1").traffic.counters.partly_parsed == 1
 
 
 def test_parts_that_exceed_limits_are_left_out() -> None:

@@ -26,7 +26,7 @@ def test_each_topic_belongs_to_one_message_type() -> None:
 def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
     modules = (state, report)
     structs = [
-        kind for one in modules for kind in vars(one).values() if isinstance(kind, type) and issubclass(kind, Struct)
+        kind for item in modules for kind in vars(item).values() if isinstance(kind, type) and issubclass(kind, Struct)
     ]
     structs += [source.reader.memory for source in SOURCES.values()]
     fields = repr(sorted({kind.__struct_fields__ for kind in structs}))

@@ -29,8 +29,8 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.scene import NS
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.fold_driver import NS
 
 MEMBERS = ("node1", "node2", "node3", "node4")
 
@@ -186,12 +186,12 @@ def compare_roles(recording: list[Observation]) -> None:
     expected: dict[int, dict[str, tuple[Role, Reachability]]] = {}
     for observation in recording:
         state, _ = fold(state, observation)
-        expected[state.now_ns] = {name: (one.role, one.reachability) for name, one in state.health.members.items()}
+        expected[state.now_ns] = {name: (item.role, item.reachability) for name, item in state.health.members.items()}
     # One more nanosecond, so that the last span is not empty.
     history = {name: role_intervals(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
     assert {name for roles in expected.values() for name in roles} == set(history)
     for spans in history.values():
-        assert all(one.until_ns <= other.since_ns for one, other in pairwise(spans))
+        assert all(first.until_ns <= other.since_ns for first, other in pairwise(spans))
     for at_ns, roles in expected.items():
         assert roles == {
             name: (span.role, span.reachability)

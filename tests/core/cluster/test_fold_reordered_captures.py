@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event, LeaderChange
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.core.cluster.scene import Scene, captured
+from tests.support.fold_driver import FoldDriver, captured
 
 pytestmark = pytest.mark.slow
 
@@ -61,15 +61,15 @@ def test_disorder_and_loss_cause_no_false_leader_or_duplicate_event(
     reported: tuple[str, list[Observation]],
 ) -> None:
     _name, observations = reported
-    scene = Scene()
+    driver = FoldDriver()
     for observation in observations:
-        scene.see(observation)
+        driver.see(observation)
     true = leadership_claims(observations)
-    for event in scene.events:
+    for event in driver.events:
         if isinstance(event.body, LeaderChange):
             assert (event.body.new_leader, event.body.term) in true
-    assert all((led.leader, led.term) in true for led in scene.state.leaderships)
-    _assert_no_duplicates(scene.events)
+    assert all((led.leader, led.term) in true for led in driver.state.leaderships)
+    _assert_no_duplicates(driver.events)
 
 
 def _assert_no_duplicates(events: list[Event]) -> None:
@@ -85,8 +85,8 @@ def _assert_no_duplicates(events: list[Event]) -> None:
 
 @given(st.permutations(range(6)))
 def test_election_reports_can_arrive_in_any_order(order: list[int]) -> None:
-    scene = Scene()
-    scene.live("gw1", "gw2", "gw3")
+    driver = FoldDriver()
+    driver.live("gw1", "gw2", "gw3")
     tellings = (
         ("gw1", "Leader", 1, "node1"),
         ("gw2", "Follower", 1, "node2"),
@@ -97,10 +97,10 @@ def test_election_reports_can_arrive_in_any_order(order: list[int]) -> None:
     )
     for number in order:
         observer, state, term, node = tellings[number]
-        scene.wait(1)
-        scene.real_status(observer, state, term, node=node)
-        assert scene.state.health.leader in {None, "node1", "node2"}
-    led = [(span.leader, span.term) for span in scene.state.leaderships]
+        driver.wait(1)
+        driver.real_status(observer, state, term, node=node)
+        assert driver.state.health.leader in {None, "node1", "node2"}
+    led = [(span.leader, span.term) for span in driver.state.leaderships]
     assert len(led) == len(set(led))
     assert all(leader == ("node1" if term == 1 else "node2") for leader, term in led)
-    assert scene.state.term == 2
+    assert driver.state.term == 2

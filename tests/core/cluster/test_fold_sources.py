@@ -26,7 +26,7 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.sources.reader import Reader, Reading
 from helios_desktop.core.sources.readers import READERS
-from tests.core.cluster.scene import Scene
+from tests.support.fold_driver import FoldDriver
 
 MEMBERS = tuple(ListedMember(node, f"{node}:1") for node in "abc")
 
@@ -42,7 +42,9 @@ def read(memory: Memory, report: MemberReport, observation: Observation, _others
     if observation.kind is not Kind.REST:
         return Reading(memory, report)
     node, cluster_id, *faults = observation.text.split()
-    conditions = (ProvedCondition(cause="frozen", nodes=(one,), text="So.", evidence=(observation,)) for one in faults)
+    conditions = (
+        ProvedCondition(cause="frozen", nodes=(fault,), text="So.", evidence=(observation,)) for fault in faults
+    )
     report = replace(report, conditions=tuple(conditions))
     report = replace(report, node=node, cluster_id=cluster_id, members=Sourced(MEMBERS, observation))
     status = MemberStatus(observation.received_ns, observation.received_ns)
@@ -50,43 +52,43 @@ def read(memory: Memory, report: MemberReport, observation: Observation, _others
 
 
 @pytest.fixture
-def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+def driver(monkeypatch: pytest.MonkeyPatch) -> FoldDriver:
     reader = Reader(Memory, Capabilities(is_own_process=True, lists_servers=True, has_topics=False), read)
     monkeypatch.setitem(READERS, "plain", reader)
-    made = Scene()
+    made = FoldDriver()
     for member in MEMBERS:
         made.see(connection_observation(member.address, 0, made.now_ns, ConnectionChange(Phase.LIVE, source="plain")))
     made.text("a:1", "a orders", Kind.REST)
     return made
 
 
-def test_member_that_never_responded_is_known_by_its_address(scene: Scene) -> None:
-    assert [one.node for one in scene.state.observers.values()] == ["a", "b", "c"]
-    assert [one.freshness.is_stale for one in scene.state.observers.values()] == [False, True, True]
+def test_member_that_never_responded_is_known_by_its_address(driver: FoldDriver) -> None:
+    assert [observer.node for observer in driver.state.observers.values()] == ["a", "b", "c"]
+    assert [observer.freshness.is_stale for observer in driver.state.observers.values()] == [False, True, True]
 
 
-def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(scene: Scene) -> None:
-    scene.text("b:1", "x billing", Kind.REST)
-    scene.text("a:1", "a orders", Kind.REST)
-    other = scene.observer("b:1")
+def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(driver: FoldDriver) -> None:
+    driver.text("b:1", "x billing", Kind.REST)
+    driver.text("a:1", "a orders", Kind.REST)
+    other = driver.observer("b:1")
     assert other.other_cluster is not None
     assert (other.other_cluster.value, other.report, other.freshness.is_stale) == ("billing", MemberReport(), True)
-    scene.text("b:1", "b orders", Kind.REST)
-    assert (scene.observer("b:1").other_cluster, scene.observer("b:1").freshness.is_stale) == (None, False)
+    driver.text("b:1", "b orders", Kind.REST)
+    assert (driver.observer("b:1").other_cluster, driver.observer("b:1").freshness.is_stale) == (None, False)
 
 
-def test_checkpoint_restores_the_memory_with_the_type_of_its_source(scene: Scene) -> None:
-    assert restore(store(scene.state)).observers["a:1"].memory == Memory(("a orders",))
-    for wrong in (replace(scene.observer("a:1"), source="gone"), replace(scene.observer("a:1"), memory={"texts": 1})):
+def test_checkpoint_restores_the_memory_with_the_type_of_its_source(driver: FoldDriver) -> None:
+    assert restore(store(driver.state)).observers["a:1"].memory == Memory(("a orders",))
+    for wrong in (replace(driver.observer("a:1"), source="gone"), replace(driver.observer("a:1"), memory={"texts": 1})):
         with pytest.raises(CheckpointError):
-            restore(store(replace(scene.state, observers={"a:1": wrong})))
+            restore(store(replace(driver.state, observers={"a:1": wrong})))
 
 
-def test_condition_that_a_source_proves_is_a_finding_until_it_is_taken_back(scene: Scene) -> None:
-    scene.text("a:1", "a orders b stranger", Kind.REST)
-    scene.see(tick(scene.now_ns))
-    assert [(one.cause, one.nodes, one.text) for one in scene.state.health.findings] == [("frozen", ("b",), "So.")]
-    assert [one.cause for one in scene.state.open_incidents] == ["frozen"]
-    scene.text("a:1", "a orders", Kind.REST)
-    scene.see(tick(scene.now_ns))
-    assert not scene.state.health.findings
+def test_condition_that_a_source_proves_is_a_finding_until_it_is_taken_back(driver: FoldDriver) -> None:
+    driver.text("a:1", "a orders b stranger", Kind.REST)
+    driver.see(tick(driver.now_ns))
+    assert [(item.cause, item.nodes, item.text) for item in driver.state.health.findings] == [("frozen", ("b",), "So.")]
+    assert [incident.cause for incident in driver.state.open_incidents] == ["frozen"]
+    driver.text("a:1", "a orders", Kind.REST)
+    driver.see(tick(driver.now_ns))
+    assert not driver.state.health.findings

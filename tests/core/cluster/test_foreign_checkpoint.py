@@ -23,7 +23,7 @@ def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> Non
     for observation in observations[:start]:
         whole.apply(observation)
     own = msgspec.json.decode(decompress(store(whole.state), MAX_STATE_BYTES))
-    observers = {name: {"source": one["source"], "moved": [one]} for name, one in own["observers"].items()}
+    observers = {name: {"source": item["source"], "moved": [item]} for name, item in own["observers"].items()}
     part = blank_projection(0)
     part.state = restore_foreign(packed({"now_ns": own["now_ns"], "observers": observers, "health": 7}))
     assert part.state.members.keys() == whole.state.members.keys() != set()
@@ -31,7 +31,7 @@ def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> Non
         whole.apply(observation)
         part.apply(observation)
     found, expected = (
-        (state.health.leader, [(one.cause, one.nodes) for one in state.open_incidents])
+        (state.health.leader, [(incident.cause, incident.nodes) for incident in state.open_incidents])
         for state in (part.state, whole.state)
     )
     assert found == expected

@@ -11,9 +11,9 @@ from helios_desktop.core.model.change_text import change_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
-from tests.core.cluster.guide import GATEWAY, Guide
-from tests.core.cluster.scene import NS, Scene, types
-from tests.guide_server import EXAMPLES
+from tests.support.fold_driver import NS, FoldDriver, types
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_server import EXAMPLES
 
 
 @pytest.mark.parametrize(
@@ -215,12 +215,12 @@ def test_removed_peer_stays_removed_however_go_writes_an_empty_list(empty: dict[
 
 
 def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
-    scene = Scene()
-    scene.live(GATEWAY)
+    driver = FoldDriver()
+    driver.live(GATEWAY)
     for _period in range(3):
-        scene.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
-        scene.wait(5)
-    assert (scene.state.health.level, scene.state.health.headline) == (Health.UNKNOWN, "node1 is leader in term 5")
+        driver.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
+        driver.wait(5)
+    assert (driver.state.health.level, driver.state.health.headline) == (Health.UNKNOWN, "node1 is leader in term 5")
 
 
 @pytest.mark.parametrize("deletion", [None, {}, {"request_count": None}])
@@ -240,11 +240,11 @@ def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
 
 
 def test_messages_before_the_first_status_are_drawn() -> None:
-    scene = Scene()
-    scene.live(GATEWAY)
+    driver = FoldDriver()
+    driver.live(GATEWAY)
     for message_type in ("latency", "custom_metrics"):
-        scene.frame(GATEWAY, message_type, EXAMPLES[message_type])
-    assert {key.name for key in scene.series.keys()} == {"append_entries", "request_count"}  # noqa: SIM118 - no mapping
+        driver.frame(GATEWAY, message_type, EXAMPLES[message_type])
+    assert {key.name for key in driver.series.keys()} == {"append_entries", "request_count"}  # noqa: SIM118 - no mapping
 
 
 def test_commit_rate_continues_after_the_node_steps_down() -> None:

@@ -22,10 +22,10 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.state_at import position_at, state_at
-from tests.cli.command_line import run
 from tests.core.cluster.mutations import SOURCES, mutated, real
-from tests.core.export import reported
 from tests.core.monitor.test_clock import CONFIG
+from tests.support import reports as reported
+from tests.support.command_line import run
 
 
 def relayed(state: ClusterState, stored: bytes) -> Monitor:
@@ -69,7 +69,7 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
     _before, state, following = real("etcd")
     # Only a tick after the next message reads the counts of an idle connection.
     samples = RateSample(state.now_ns, ()), RateSample(state.now_ns, (0,) * len(Topic))
-    idle = {name: replace(one, traffic=Traffic(rate_samples=samples)) for name, one in state.observers.items()}
+    idle = {name: replace(item, traffic=Traffic(rate_samples=samples)) for name, item in state.observers.items()}
     stored = store(replace(state, observers=idle))
     assert restore_checked(stored, FOLD_VERSION) == restore(stored)
     monitor = relayed(state, stored)

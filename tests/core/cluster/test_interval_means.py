@@ -10,9 +10,9 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.graphs.definitions import range_graphs
-from tests.core.cluster.guide import GATEWAY, Guide
 from tests.core.cluster.test_guide_messages import reconnect, restart
-from tests.guide_server import EXAMPLES
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_server import EXAMPLES
 
 RPC = "append_entries"
 MEAN = SeriesKey("rpc_range", RPC, "interval mean")

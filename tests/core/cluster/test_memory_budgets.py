@@ -19,7 +19,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.timeline.row import Query, RowKind
-from tests.qt.recordings import begin
+from tests.support.recordings import begin
 
 MIB = 1024 * 1024
 START_NS = 1_800_000_000 * NS
@@ -90,8 +90,8 @@ def test_many_series_share_one_budget(monkeypatch: pytest.MonkeyPatch) -> None:
     projection = blank_projection(START_NS)
     latency = {"aggregated": {f"append{number}": STATS | {"p99_value_ms": 1.0} for number in range(10)}}
     send(projection, ("status", STATUS), *[("latency", latency)] * 60)
-    kept = [one for key, one in projection.series.items() if key.kind == "rpc"]
-    assert [one.last_s for one in kept] == [projection.state.now_ns / NS] * 40
+    kept = [series for key, series in projection.series.items() if key.kind == "rpc"]
+    assert [item.last_s for item in kept] == [projection.state.now_ns / NS] * 40
     assert 500 < sum(map(len, kept)) <= 64 * 1024 // 32
 
 
@@ -105,8 +105,8 @@ def test_write_queue_counts_parsed_metrics_and_checkpoints() -> None:
 
 async def test_export_has_the_events_that_memory_has_dropped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(event_log, "MAX_BYTES", 2 * MIB)
-    story = await begin(tmp_path / "a.journal")
-    monitor = story.monitor
+    fake = await begin(tmp_path / "a.journal")
+    monitor = fake.monitor
     monitor.apply(*(frame(monitor.state.now_ns, FLOODS["large errors"](number)) for number in range(20)))
     source = source_of(monitor)
     await monitor.close_recording()

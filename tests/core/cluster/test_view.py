@@ -8,8 +8,8 @@ from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.etcd.live.responses import STATUS
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.core.cluster.scene import NS, START_S, THREE, Scene, latency, peer
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.polled import PolledCluster
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer
 
 
 def test_healthy_cluster() -> None:
@@ -32,69 +32,69 @@ def test_follower_alone_shows_the_leader_and_nothing_about_the_others() -> None:
 
 
 def test_joining_member_does_not_make_the_health_unknown() -> None:
-    scene = watched(*THREE)
-    scene.frame("node1", "peer_change", {"peer_id": "node4", "event_type": "added"})
-    scene.wait(1)
-    health = viewed(scene).health
+    driver = watched(*THREE)
+    driver.frame("node1", "peer_change", {"peer_id": "node4", "event_type": "added"})
+    driver.wait(1)
+    health = viewed(driver).health
     assert health.text == "Healthy. node1 is leader. Writes work."
     assert health.members["node4"].reachability is Reachability.UNKNOWN
-    scene.wait(STATUS_PERIOD_S)
-    scene.beat(members=(*THREE, "node4"))
-    seen = {"last_contact_unix": scene.now_ns // NS}
-    scene.frame("node1", "latency", latency(peer("node2") | seen, peer("node3") | seen))
-    scene.wait(2)
-    health = viewed(scene).health
+    driver.wait(STATUS_PERIOD_S)
+    driver.beat(members=(*THREE, "node4"))
+    seen = {"last_contact_unix": driver.now_ns // NS}
+    driver.frame("node1", "latency", latency(peer("node2") | seen, peer("node3") | seen))
+    driver.wait(2)
+    health = viewed(driver).health
     assert health.text == "node1 is leader in term 1. The state of node4 is unknown. Writes work."
     assert health.level is Health.UNKNOWN
 
 
 def test_everything_is_unknown_after_the_reports_expire() -> None:
-    scene = watched(*THREE)
+    driver = watched(*THREE)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
-    assert scene.state.health.level is Health.HEALTHY
-    scene.wait(2 * STATUS_PERIOD_S)
-    health = viewed(scene).health
+        driver.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
+    assert driver.state.health.level is Health.HEALTHY
+    driver.wait(2 * STATUS_PERIOD_S)
+    health = viewed(driver).health
     assert (health.level, health.leader, health.tolerance) == (Health.UNKNOWN, None, None)
     assert health.detail == "No server is reporting. It is unknown whether writes work."
 
 
 def test_state_without_ticks_is_not_the_present() -> None:
-    scene = watched(*THREE)
-    health = assess(scene.state, scene.now_ns + 60 * NS)
+    driver = watched(*THREE)
+    health = assess(driver.state, driver.now_ns + 60 * NS)
     assert (health.level, health.detail) == (Health.UNKNOWN, "No data: the last status is 1\xa0min old.")
 
 
 def test_failure_tolerance_is_known_if_it_cannot_depend_on_an_unknown_member() -> None:
-    scene = watched("node1")
-    scene.wait(STATUS_PERIOD_S)
-    scene.status("node1", "Leader")
-    scene.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": START_S}, peer("node3")))
-    health = viewed(scene).health
+    driver = watched("node1")
+    driver.wait(STATUS_PERIOD_S)
+    driver.status("node1", "Leader")
+    driver.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": START_S}, peer("node3")))
+    health = viewed(driver).health
     assert [member.reachability for member in health.members.values()] == ["reachable", "unreachable", "unknown"]
     assert health.tolerance == 0
 
 
 def test_term_of_an_isolated_candidate_is_not_the_term_of_the_cluster() -> None:
-    scene = watched(*THREE)
-    since_s = scene.now_ns // NS
+    driver = watched(*THREE)
+    since_s = driver.now_ns // NS
     for term in range(20, 24):
-        scene.wait(STATUS_PERIOD_S)
-        scene.status("node3", "Candidate", term, leader="")
-        scene.beat(commit=scene.now_ns // NS - START_S, but=("node3",))
-        seen = {"node2": scene.now_ns // NS, "node3": since_s}
-        scene.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
-    health = viewed(scene).health
+        driver.wait(STATUS_PERIOD_S)
+        driver.status("node3", "Candidate", term, leader="")
+        driver.beat(commit=driver.now_ns // NS - START_S, but=("node3",))
+        seen = {"node2": driver.now_ns // NS, "node3": since_s}
+        driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+    health = viewed(driver).health
     assert (health.leader, health.term) == ("node1", 1)
     assert health.members["node3"].reachability is Reachability.PARTITIONED
 
 
 @pytest.mark.parametrize("state", ["leader", "LEADER", "Leader"])
 def test_roles_are_case_insensitive(state: str) -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.status("node1", state)
-    assert scene.state.health.leader == "node1"
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.status("node1", state)
+    assert driver.state.health.leader == "node1"
 
 
 def test_outage_at_the_start_says_what_each_address_does() -> None:

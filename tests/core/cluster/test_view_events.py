@@ -4,32 +4,32 @@ from helios_desktop.core.model.event import NodeRestarted
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.sources.helios.rest import RestCall
 from tests.core.cluster.reporting import viewed
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live, types
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live, types
 
 
 def test_started_node_is_reachable_and_restarted() -> None:
-    scene = three_live()
-    scene.frame("node3", "uptime", {"current_uptime": "1h0m0s"})
-    up_ns = scene.now_ns
-    scene.wait(1)
-    assert types(scene.frame("node3", "error", STOPPED)) == ["error", "node_unreachable"]
-    assert types(scene.frame("node3", "error", STOPPED)) == ["error"]
-    scene.wait(20)
-    assert "status_timeout" not in types([event for event in scene.events if event.node == "node3"])
-    scene.beat(but=("node3",))
-    assert types(scene.status("node3")) == ["node_reachable"]
-    (_, restarted) = scene.frame("node3", "uptime", {"current_uptime": "2s"})
+    driver = three_live()
+    driver.frame("node3", "uptime", {"current_uptime": "1h0m0s"})
+    up_ns = driver.now_ns
+    driver.wait(1)
+    assert types(driver.frame("node3", "error", STOPPED)) == ["error", "node_unreachable"]
+    assert types(driver.frame("node3", "error", STOPPED)) == ["error"]
+    driver.wait(20)
+    assert "status_timeout" not in types([event for event in driver.events if event.node == "node3"])
+    driver.beat(but=("node3",))
+    assert types(driver.status("node3")) == ["node_reachable"]
+    (_, restarted) = driver.frame("node3", "uptime", {"current_uptime": "2s"})
     assert (restarted.body, restarted.after_ns) == (NodeRestarted("node3", 3600 * NS, 2 * NS), up_ns)
-    assert types(scene.frame("node3", "uptime", {"current_uptime": "12s"})) == ["uptime"]
-    assert viewed(scene).nodes["node3"].uptime_ns == 12 * NS
+    assert types(driver.frame("node3", "uptime", {"current_uptime": "12s"})) == ["uptime"]
+    assert viewed(driver).nodes["node3"].uptime_ns == 12 * NS
 
 
 def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
-    scene = three_live()
-    scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
-    assert types(scene.status("node2", "Candidate", 2, leader=None)) == []
-    scene.wait(1)
-    (_, derived) = scene.status("node2", "Follower", 2, leader=None)
+    driver = three_live()
+    driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
+    assert types(driver.status("node2", "Candidate", 2, leader=None)) == []
+    driver.wait(1)
+    (_, derived) = driver.status("node2", "Follower", 2, leader=None)
     assert (derived.type, derived.node) == ("state_change", "node2")
     assert derived.body == StateChange("Candidate", "Follower", 2)
     assert [reported.text for reported in derived.evidence][-1] == derived.observation.text
@@ -38,45 +38,45 @@ def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
 
 
 def test_role_change_is_inferred_without_a_term() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     for state in ("Follower", "Candidate"):
-        events = scene.frame("node1", "status", {"node_id": "node1", "state": state, "peers": ["node2"]})
+        events = driver.frame("node1", "status", {"node_id": "node1", "state": state, "peers": ["node2"]})
     assert [event.body for event in events[1:]] == [StateChange("Follower", "Candidate", 0)]
 
 
 def test_snapshot_is_inferred_from_a_status() -> None:
-    scene = three_live()
+    driver = three_live()
     data = {"node_id": "node1", "state": "Leader", "term": 1, "leader": "node1", "peers": ["node2", "node3"]}
-    assert types(scene.frame("node1", "status", {**data, "snapshot_last": 0})) == []
-    assert viewed(scene).nodes["node1"].snapshot is None  # 0 means none yet
-    scene.frame("node1", "snapshot", {"index": 50, "term": 1, "size_bytes": 10, "duration_ms": 1})
-    assert types(scene.frame("node1", "status", {**data, "snapshot_last": 50})) == []
-    (_, derived) = scene.frame("node1", "status", {**data, "snapshot_last": 90})
+    assert types(driver.frame("node1", "status", {**data, "snapshot_last": 0})) == []
+    assert viewed(driver).nodes["node1"].snapshot is None  # 0 means none yet
+    driver.frame("node1", "snapshot", {"index": 50, "term": 1, "size_bytes": 10, "duration_ms": 1})
+    assert types(driver.frame("node1", "status", {**data, "snapshot_last": 50})) == []
+    (_, derived) = driver.frame("node1", "status", {**data, "snapshot_last": 90})
     assert (derived.type, derived.node, len(derived.evidence)) == ("snapshot", "node1", 2)
 
 
 def test_isolated_old_leader_does_not_affect_the_interval_of_the_election() -> None:
-    scene = Scene()
-    scene.live(*THREE)
-    scene.real_status("node1", "Leader", 3)
-    scene.wait(1)
-    scene.real_status("node2", term=3)
-    follower_ns = scene.now_ns
-    scene.wait(4)
-    scene.real_status("node1", "Leader", 3)
-    scene.wait(1)
-    derived = [event for event in scene.real_status("node2", "Leader", 4) if event.is_derived]
+    driver = FoldDriver()
+    driver.live(*THREE)
+    driver.real_status("node1", "Leader", 3)
+    driver.wait(1)
+    driver.real_status("node2", term=3)
+    follower_ns = driver.now_ns
+    driver.wait(4)
+    driver.real_status("node1", "Leader", 3)
+    driver.wait(1)
+    derived = [event for event in driver.real_status("node2", "Leader", 4) if event.is_derived]
     assert [event.type for event in derived] == ["state_change", "term_change", "leader_change"]
     assert {event.after_ns for event in derived} == {follower_ns}
 
 
 def test_inferred_event_happened_after_the_last_different_report() -> None:
-    scene = three_live()
-    well_ns = scene.now_ns
-    scene.rest("node1", RestCall.METRICS, {"total_metrics": 1, "metrics": {"a": {"type": "counter", "value": 1}}})
-    scene.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 9_000, "total_crashes": 0})
-    scene.wait(1)
-    events = scene.rest("node1", RestCall.METRICS, {"total_metrics": 0, "metrics": None})
-    events += scene.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 10_000, "total_crashes": 1})
+    driver = three_live()
+    well_ns = driver.now_ns
+    driver.rest("node1", RestCall.METRICS, {"total_metrics": 1, "metrics": {"a": {"type": "counter", "value": 1}}})
+    driver.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 9_000, "total_crashes": 0})
+    driver.wait(1)
+    events = driver.rest("node1", RestCall.METRICS, {"total_metrics": 0, "metrics": None})
+    events += driver.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 10_000, "total_crashes": 1})
     assert {event.type: event.after_ns for event in events} == {"custom_metrics": well_ns, "node_crashed": well_ns}

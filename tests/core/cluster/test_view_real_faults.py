@@ -51,22 +51,22 @@ def states(name: str) -> list[ClusterState]:
 
 def test_follower_whose_packets_are_dropped_is_one_incident_while_writes_work() -> None:
     during = states("follower_cut_off_by_dropped_packets")[17:47]
-    assert {(one.health.level, one.health.writes) for one in during} == {(Health.DEGRADED, Writes.WORKING)}
-    assert {tuple(incident.sentence for incident in one.open_incidents) for one in during} == {
+    assert {(item.health.level, item.health.writes) for item in during} == {(Health.DEGRADED, Writes.WORKING)}
+    assert {tuple(incident.sentence for incident in item.open_incidents) for item in during} == {
         ("node-2 is partitioned.",)
     }
 
 
 def test_stall_after_a_snapshot_is_a_critical_incident() -> None:
     during = states("log_index_restarts_after_snapshot")[12:55]
-    assert {(one.health.writes, len(one.open_incidents)) for one in during} == {(Writes.STOPPED, 1)}
+    assert {(item.health.writes, len(item.open_incidents)) for item in during} == {(Writes.STOPPED, 1)}
 
 
 @pytest.mark.parametrize(
     ("name", "since_s"), [("leader_killed_followers_report_late", 12), ("new_leader_not_yet_reconnected", 49)]
 )
 def test_writes_from_before_a_stall_or_a_restart_prove_nothing(name: str, since_s: int) -> None:
-    assert {one.health.writes for one in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
+    assert {state.health.writes for state in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
 
 
 def test_last_responses_of_killed_followers_do_not_make_the_cluster_healthy() -> None:

@@ -17,7 +17,7 @@ from helios_desktop.core.config.saved_clusters import (
     table_of,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from tests.systems import assert_mode, posix_files
+from tests.support.systems import assert_mode, posix_files
 
 BY_HAND = """\
 # The ones on call need these.

@@ -146,16 +146,16 @@ async def test_keyring_is_opened_only_for_a_login(address: str, username: str, i
 
 @pytest.mark.parametrize("is_answered", [True, False])
 async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    backend, unlocked, said = _FakeKeyring(), threading.Event(), list[str]()
+    backend, unlocked, text = _FakeKeyring(), threading.Event(), list[str]()
     secrets = Secrets(lambda: backend)
     await secrets.set("prod", "token", "t")
 
     def say(sentence: str) -> None:
-        said.append(sentence)
+        text.append(sentence)
         if is_answered:
             unlocked.set()
 
-    secrets.warn, secrets.on_answer = say, lambda: said.append("answered")
+    secrets.warn, secrets.on_answer = say, lambda: text.append("answered")
     monkeypatch.setattr(backend, "_called", unlocked.wait)
     monkeypatch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
     monkeypatch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", None if is_answered else 0)
@@ -163,14 +163,14 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
     if not is_answered:
         assert await secrets.get("prod", "password") is None
     unlocked.set()
-    assert said == [WAITING, "answered" if is_answered else GAVE_UP]
+    assert text == [WAITING, "answered" if is_answered else GAVE_UP]
 
 
 async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPatch) -> None:
-    backend, unlocked, said = _FakeKeyring(), threading.Event(), list[str]()
+    backend, unlocked, text = _FakeKeyring(), threading.Event(), list[str]()
     backend.saved["helios-desktop", "prod/token"] = "t"
     secrets = Secrets(lambda: backend if unlocked.wait() else None)
-    secrets.warn = said.append
+    secrets.warn = text.append
     with monkeypatch.context() as patch:
         patch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
         patch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", 0)
@@ -179,13 +179,13 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
     assert secrets._unanswered is not None
     await secrets._unanswered
     assert await secrets.get("prod", "token") == "t"
-    assert "may still have" in said[2]
+    assert "may still have" in text[2]
 
 
 @pytest.mark.parametrize("error", [None, RuntimeError("the user closed the prompt")])
 async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
-    backend, said = _FakeKeyring(), list[str]()
+    backend, text = _FakeKeyring(), list[str]()
     secrets = Secrets(lambda: backend)
-    secrets.warn, backend.error = said.append, error
+    secrets.warn, backend.error = text.append, error
     await secrets.delete("prod", "token")
-    assert any("“prod”" in sentence for sentence in said) is (error is not None)
+    assert any("“prod”" in sentence for sentence in text) is (error is not None)

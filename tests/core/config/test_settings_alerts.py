@@ -22,8 +22,8 @@ def test_all_alerts_notify_by_default() -> None:
 
 def test_a_cluster_can_have_its_own_selection() -> None:
     settings = AlertSettings(kinds=frozenset({"not_recording"}), clusters={"demo": frozenset(), "prod": ALL_KINDS})
-    assert [settings.notifies("incident", one) for one in ("", "demo", "prod")] == [False, False, True]
-    assert [settings.notifies("not_recording", one) for one in ("", "demo", "prod")] == [True, False, True]
+    assert [settings.notifies("incident", item) for item in ("", "demo", "prod")] == [False, False, True]
+    assert [settings.notifies("not_recording", item) for item in ("", "demo", "prod")] == [True, False, True]
 
 
 @pytest.mark.parametrize(

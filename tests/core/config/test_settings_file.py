@@ -15,7 +15,7 @@ from helios_desktop.core.config.setting_schema import Setting, sections_of, sett
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import INTRODUCTION, SettingsError, SettingsFile, with_setting
 from helios_desktop.core.config.toml_file import EditError
-from tests.examples import examples
+from tests.support.examples import examples
 
 BY_HAND = """\
 # For the wall.
@@ -36,7 +36,7 @@ def write(folder: Path, text: str) -> SettingsFile:
 
 
 def mistakes_in(text: str) -> list[tuple[int, str]]:
-    return [(one.line, one.reason) for one in read_settings(text, Settings)[1]]
+    return [(setting.line, setting.reason) for setting in read_settings(text, Settings)[1]]
 
 
 def values_of(setting: Setting) -> st.SearchStrategy[Any]:
@@ -124,7 +124,7 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
 def test_a_mistake_is_reported_with_its_line_and_affects_only_that_line(text: str, line: int, sentence: str) -> None:
     whole = text + "\n[recording]\nlargest_gb = 9" if "[recording]" not in text else text + "\nlargest_gb = 9"
     settings, mistakes = read_settings(whole, Settings)
-    assert [(one.line, one.reason) for one in mistakes] == [(line, sentence)]
+    assert [(mistake.line, mistake.reason) for mistake in mistakes] == [(line, sentence)]
     assert settings.recording.largest_gb == 9
     assert settings.window.theme == "system"
 
@@ -174,7 +174,7 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
             wanted[setting.path] = value
             read, mistakes = read_settings(text, Settings)
             assert not mistakes
-            assert all(one.of(read) == wanted.get(one.path, one.default) for one in ALL)
+            assert all(element.of(read) == wanted.get(element.path, element.default) for element in ALL)
         lines = iter(text.replace("\r", "").split("\n"))
         assert all(line in lines for line in before.replace("\r", "").removesuffix("\n").split("\n"))
 
@@ -183,7 +183,7 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
 def test_any_text_is_changed_correctly_or_not_at_all(garbage: str, changes: list[tuple[Setting, Any]]) -> None:
     for text in (garbage, f"[window]\n{garbage}", f"{BY_HAND}\n{garbage}"):
         _settings, mistakes = read_settings(text, Settings)
-        assert all(1 <= one.line <= text.count("\n") + 1 and one.reason for one in mistakes)
+        assert all(1 <= mistake.line <= text.count("\n") + 1 and mistake.reason for mistake in mistakes)
         for setting, value in changes:
             with suppress(EditError):
                 text = with_setting(text, setting, value)  # noqa: PLW2901 - it goes on from there

@@ -27,15 +27,15 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
-from tests.core.export.story import NS, OBSERVER, START_NS, frame, in_memory, story, write_journal
+from tests.support.journals import NS, OBSERVER, START_NS, frame, in_memory, scenario, write_journal
 
 TWO_RUNS_NS = START_NS + 100 * NS
 
 
 def later(seen: list[Observation], by_ns: int) -> list[Observation]:
     return [
-        Observation(one.observer, one.epoch, one.received_ns + by_ns, one.kind, one.text, one.source, one.status)
-        for one in seen
+        Observation(item.observer, item.epoch, item.received_ns + by_ns, item.kind, item.text, item.source, item.status)
+        for item in seen
     ]
 
 
@@ -58,8 +58,8 @@ def plain(event: Event) -> tuple[object, ...]:
 def recorded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, list[Event], list[Observation]]:
     """Record two sessions with elections and one malformed message."""
     path = tmp_path_factory.mktemp("journal") / "journal"
-    first = [*story(60, elections=(10, 30)), frame(60.1, "{broken")]
-    second = later(story(60, elections=(5,)), 100 * NS)
+    first = [*scenario(60, elections=(10, 30)), frame(60.1, "{broken")]
+    second = later(scenario(60, elections=(5,)), 100 * NS)
     return path, write_journal(path, first, second), [*first, *second]
 
 
@@ -70,11 +70,11 @@ def test_all_events_are_read_with_their_evidence(
     assert len(events) > BATCH // 2
     assert any(event.evidence for event in events)
     assert list(map(plain, events_in(EventSource(path)))) == list(map(plain, events))
-    assert observations_in(EventSource(path)) == [one for one in seen if one.kind is not Kind.TICK]
+    assert observations_in(EventSource(path)) == [item for item in seen if item.kind is not Kind.TICK]
 
 
 def test_time_filter_works_after_the_clock_was_set_back(tmp_path: Path) -> None:
-    first, second = later(story(30), 3600 * NS), story(30, elections=(10,))
+    first, second = later(scenario(30), 3600 * NS), scenario(30, elections=(10,))
     events = write_journal(tmp_path / "journal", first, second)
     event_filter = EventFilter(since_ns=START_NS, until_ns=START_NS + 60 * NS)
     found = events_in(EventSource(tmp_path / "journal"), event_filter)
@@ -88,10 +88,10 @@ def test_filter_selects_the_observations_behind_the_events(
     path, events, seen = recorded
     event_filter = EventFilter(types=frozenset({"leader_change"}))
     selected = {event.observation for event in events if event.type == "leader_change"}
-    assert observations_in(EventSource(path), event_filter) == [one for one in seen if one in selected]
+    assert observations_in(EventSource(path), event_filter) == [item for item in seen if item in selected]
     within = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 20 * NS)
     assert observations_in(EventSource(path), within) == [
-        one for one in seen if within.matches_time(one.received_ns) and one.kind is not Kind.TICK
+        item for item in seen if within.matches_time(item.received_ns) and item.kind is not Kind.TICK
     ]
 
 
@@ -163,8 +163,8 @@ async def test_source_of_a_replay_is_the_whole_recording(
 def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
     lost = connection_observation(OBSERVER, 1, START_NS + 5 * NS, ConnectionChange(Phase.BACKOFF, Cause.REFUSED))
     back = connection_observation(OBSERVER, 2, START_NS + 8 * NS, ConnectionChange(Phase.LIVE))
-    first = [*story(4), lost, back, frame(9, "{broken")]
-    second = [*later(story(4), 100 * NS), frame(105, "{broken")]
+    first = [*scenario(4), lost, back, frame(9, "{broken")]
+    second = [*later(scenario(4), 100 * NS), frame(105, "{broken")]
     write_journal(tmp_path / "journal", first, second)
     with EventSource(tmp_path / "journal").open(Query()) as read:
         meta = read_meta(read, exported_at_ns=5)
@@ -182,7 +182,7 @@ def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
 
 
 def test_present_state_replaces_only_the_running_session(tmp_path: Path) -> None:
-    write_journal(tmp_path / "journal", [*story(4), frame(9, "{broken")], [frame(105, "{broken")] * 2)
+    write_journal(tmp_path / "journal", [*scenario(4), frame(9, "{broken")], [frame(105, "{broken")] * 2)
     source = EventSource(tmp_path / "journal", in_memory([]))
     for event_filter in (EVERYTHING, EventFilter(until_ns=TWO_RUNS_NS)):
         with source.open(Query(filter=event_filter)) as read:

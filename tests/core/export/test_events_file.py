@@ -21,9 +21,9 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from helios_desktop.core.timeline.row import Query
-from tests.core.export.story import NS, START_NS, frame, in_memory, write_journal
 from tests.support.files import names_in
-from tests.systems import posix_files
+from tests.support.journals import NS, START_NS, frame, in_memory, write_journal
+from tests.support.systems import posix_files
 
 EventsOf = Callable[..., list[Event]]
 NO_START = EventFilter(hidden_types=frozenset({"start"}))

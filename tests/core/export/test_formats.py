@@ -17,8 +17,8 @@ from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from tests.core.timeline.test_timeline import STREAMS, played
-from tests.core.timeline.timelines import journal_of, rows_of
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.timelines import journal_of, rows_of
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 

@@ -8,31 +8,31 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.helios.rest import RestCall
-from tests.core.cluster.polled import PolledCluster
-from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live
-from tests.core.export.reported import record
+from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live
+from tests.support.polled_cluster import PolledCluster
+from tests.support.reports import record
 
 
 def test_only_gateways_that_sent_data_have_a_line() -> None:
-    scene = Scene()
-    scene.phase("gw1:8443", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    scene.phase("gw2:8443", Phase.BACKOFF, Cause.REFUSED)
-    scene.rest("gw1:8443", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
-    assert quality_lines(scene.state) == [
+    driver = FoldDriver()
+    driver.phase("gw1:8443", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver.phase("gw2:8443", Phase.BACKOFF, Cause.REFUSED)
+    driver.rest("gw1:8443", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    assert quality_lines(driver.state) == [
         "gw1:8443 (node1): 0 messages, about 0 dropped, 0 notifications, 1 REST response"
     ]
 
 
 def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> None:
-    scene = three_live()
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(5)
-    scene.live("node1")
-    scene.beat()
-    scene.wait(60)
+    driver = three_live()
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(5)
+    driver.live("node1")
+    driver.beat()
+    driver.wait(60)
     whole, part = tmp_path / "whole.helios", tmp_path / "part.helios"
-    record(whole, scene.observations)
-    save(whole, part, Creator("test", scene.now_ns), since_ns=scene.now_ns - 20 * NS)
+    record(whole, driver.observations)
+    save(whole, part, Creator("test", driver.now_ns), since_ns=driver.now_ns - 20 * NS)
     for path, gaps in ((whole, 1), (part, 0)):
         with JournalReader(path) as reader:
             assert [len(state.gaps) for state in states_of(reader, EVERYTHING)] == [gaps]

@@ -23,24 +23,24 @@ from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_desktop.etcd.rules import procedures
-from tests.core.cluster.polled import PolledCluster
-from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
-from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
-from tests.core.timeline.timelines import rows_of
-from tests.etcd.live.captures import observations as etcd_observations
-from tests.etcd.live.polled import without_metrics
+from tests.support.etcd.captures import observations as etcd_observations
+from tests.support.etcd.polled import without_metrics
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
+from tests.support.polled_cluster import PolledCluster
+from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences, write_note
+from tests.support.timelines import rows_of
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
-STORY = ["Impact on writes", "Timeline", "Evidence", "What to do"]
+SECTIONS = ["Impact on writes", "Timeline", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 
 
-def play_seconds(scene: Scene, seconds: int, leader: str = "node1", term: int = 1) -> None:
+def play_seconds(driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1) -> None:
     """Add a status of each node and the latency of the leader every second."""
     for _second in range(seconds):
-        scene.beat(leader, term, 100 + (scene.now_ns - START_S * NS) // NS)
-        scene.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
-        scene.wait(1)
+        driver.beat(leader, term, 100 + (driver.now_ns - START_S * NS) // NS)
+        driver.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
+        driver.wait(1)
 
 
 def lanes(page: Element) -> list[str]:
@@ -61,7 +61,7 @@ def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
-    assert headings(page) == STORY + APPENDIX
+    assert headings(page) == SECTIONS + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
     assert page.one("h1").text == "node-1 was probably stopped for 26 s"
     assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. Resolved."
@@ -80,7 +80,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     assert "probably stopped, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
     assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
     chart = page.one("div", class_="chart")
-    assert [one.text for one in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
+    assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
     assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
     _term, commits = chart.all("div", class_="graph")
     assert not commits.all("div", class_="stop"), "the pause is only possible"
@@ -89,30 +89,30 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
 
 @pytest.mark.slow
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
+    monkeypatch.setattr("tests.support.reports.CHECKPOINT_EVERY", 100)
     for module in (role_spans, state_at):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
-    scene = three_live()
-    play_seconds(scene, 60, "node3")
+    driver = three_live()
+    play_seconds(driver, 60, "node3")
     for term in range(2, 70):
-        scene.beat("node1", 2, term, but=("node3",))
-        scene.status("node3", "Candidate", term, leader="")
-        scene.wait(5)
-    assert len(scene.state.role_spans["node3"]) == 50
-    page = report(record(tmp_path / "long.helios", scene.observations))
+        driver.beat("node1", 2, term, but=("node3",))
+        driver.status("node3", "Candidate", term, leader="")
+        driver.wait(5)
+    assert len(driver.state.role_spans["node3"]) == 50
+    page = report(record(tmp_path / "long.helios", driver.observations))
     assert any(bar.startswith("leader, term 1, 08:00:00.000 to 08:00:59.000") for bar in lanes(page))
 
 
 def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
     page = report(stopped)
-    tags = {one.tag for one in page.all()}
+    tags = {element.tag for element in page.all()}
     assert not tags & {"script", "link", "img", "iframe", "object", "embed", "base", "form", "image", "use"}
-    ids = [one.attributes["id"] for one in page.all() if "id" in one.attributes]
+    ids = [element.attributes["id"] for element in page.all() if "id" in element.attributes]
     assert len(ids) == len(set(ids))
-    for one in page.all():
-        assert not [name for name in one.attributes if name.startswith("on")]
+    for element in page.all():
+        assert not [name for name in element.attributes if name.startswith("on")]
         for name in ("href", "src", "xlink:href", "action"):
-            assert one.attributes.get(name, f"#{ids[0]}").removeprefix("#") in ids
+            assert element.attributes.get(name, f"#{ids[0]}").removeprefix("#") in ids
     assert not re.search(r"@import|url\(", page.one("style").text)
     policy = page.one("meta", **{"http-equiv": "Content-Security-Policy"}).attributes["content"]
     assert policy == "default-src 'none'; style-src 'unsafe-inline'"
@@ -146,12 +146,12 @@ def test_report_lists_the_rows_of_the_timeline(stopped: Path) -> None:
 def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
     assert "gateway" not in page.text.lower()
-    names = [one.parts[0] for one in page.all("div", class_="graph-name")]
+    names = [element.parts[0] for element in page.all("div", class_="graph-name")]
     assert names == ["WAL fsync p99", "Late heartbeats", "Commits"]
     disk = page.all("div", class_="graph")[0]
     assert disk.all("div", class_="level")[0].text == "1 000 ms"
-    colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
-    assert colours == {name: one.light for name, one in member_colours(["n1", "n2", "n3"]).items()}
+    colours = {item.text: item.attributes["style"].rpartition(":")[2] for item in disk.all("bdi", class_="line")}
+    assert colours == {name: colour.light for name, colour in member_colours(["n1", "n2", "n3"]).items()}
 
 
 def test_no_lowest_value_is_claimed_if_data_is_missing(tmp_path: Path) -> None:
@@ -162,7 +162,9 @@ def test_no_lowest_value_is_claimed_if_data_is_missing(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
     run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
-    seen = [replace(one, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', one.text)) for one in run.product]
+    seen = [
+        replace(item, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', item.text)) for item in run.product
+    ]
     again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
     path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
@@ -173,7 +175,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
         (first,) = state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents
     page = report(path, about=first.key)
     assert title.match(page.one("h1").text)
-    assert headings(page) == [*STORY, "Also in this range", *APPENDIX]
+    assert headings(page) == [*SECTIONS, "Also in this range", *APPENDIX]
     assert page.one("div", class_="first").text.count("eu-west-1") == 1
 
 
@@ -194,18 +196,18 @@ def test_range_that_begins_within_an_incident(stopped: Path) -> None:
 
 @pytest.mark.slow
 def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
-    scene = three_live()
-    play_seconds(scene, 60)
-    page = report(record(tmp_path / "quiet.helios", scene.observations))
+    driver = three_live()
+    play_seconds(driver, 60)
+    page = report(record(tmp_path / "quiet.helios", driver.observations))
     assert headings(page) == ["What was checked", "What could not be checked", *APPENDIX]
     assert page.one("h1").text == "No incidents"
     assert page.one("p", class_="reason").text == "node1 is leader, term 1."
-    assert [one.text for one in page.all("bdi", class_="line")] == ["cluster"]
+    assert [element.text for element in page.all("bdi", class_="line")] == ["cluster"]
 
 
 def test_range_without_incidents_has_the_round_trips_to_the_followers(stopped: Path) -> None:
     page = report(stopped, until_ns=(START_S + 6) * NS)
-    assert [one.text for one in page.all("bdi", class_="line")][:2] == ["node-2", "node-3"]
+    assert [element.text for element in page.all("bdi", class_="line")][:2] == ["node-2", "node-3"]
 
 
 @pytest.mark.parametrize("minutes", [None, 15])
@@ -220,19 +222,19 @@ def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | N
 
 @pytest.mark.slow
 def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
-    scene = Scene()
-    scene.live(*THREE)
-    play_seconds(scene, 60)
+    driver = FoldDriver()
+    driver.live(*THREE)
+    play_seconds(driver, 60)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
-    scene.wait(1_800)
-    scene.live(*THREE)
-    play_seconds(scene, 60)
-    second = Scene()
-    second.now_ns = scene.now_ns + 300 * NS
+        driver.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
+    driver.wait(1_800)
+    driver.live(*THREE)
+    play_seconds(driver, 60)
+    second = FoldDriver()
+    second.now_ns = driver.now_ns + 300 * NS
     second.live(*THREE)
     play_seconds(second, 30, "node2", 4)
-    page = report(record(tmp_path / "runs.helios", scene.observations, second.observations))
+    page = report(record(tmp_path / "runs.helios", driver.observations, second.observations))
     text = sentences(page)
     assert text == [
         "08:01:00.0 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 30 min",
@@ -244,13 +246,13 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path) -> None:
-    scene = three_live()
-    play_seconds(scene, 30)
-    before = len(scene.observations)
-    play_seconds(scene, 30, "node3", 6)
-    until = len(scene.observations)
-    play_seconds(scene, 30, "node3", 6)
-    seen = scene.observations
+    driver = three_live()
+    play_seconds(driver, 30)
+    before = len(driver.observations)
+    play_seconds(driver, 30, "node3", 6)
+    until = len(driver.observations)
+    play_seconds(driver, 30, "node3", 6)
+    seen = driver.observations
     page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
     assert "08:00:30.0 No data. Nothing was recorded: disk full. · 30 s" in sentences(page)
     assert lanes(page)[-1].startswith("leader, term 6")
@@ -271,9 +273,9 @@ def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_pat
 
 
 def test_simulated_data_is_labelled(tmp_path: Path) -> None:
-    scene = three_live()
-    scene.frame("node1", "pong", {}, simulated=True)
-    page = report(record(tmp_path / "demo.helios", scene.observations))
+    driver = three_live()
+    driver.frame("node1", "pong", {}, simulated=True)
+    page = report(record(tmp_path / "demo.helios", driver.observations))
     assert page.one("span", class_="environment").text == "DEMO"
 
 
@@ -289,9 +291,9 @@ def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
 
 
 def test_notes_are_listed(tmp_path: Path) -> None:
-    scene = three_live()
-    play_seconds(scene, 30)
-    path, start_ns = record(tmp_path / "notes.helios", scene.observations), START_S * NS
+    driver = three_live()
+    play_seconds(driver, 30)
+    path, start_ns = record(tmp_path / "notes.helios", driver.observations), START_S * NS
     write_note(path, Note(1, start_ns + 5 * NS, None, None, "why <now>?\nunclear", start_ns))
     write_note(path, Note(2, start_ns + 2 * NS, start_ns + 9 * NS, None, "", start_ns))
     write_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
@@ -304,14 +306,14 @@ def test_notes_are_listed(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
-    scene = three_live()
-    scene.text("node1", '{"type":"strange","data":"' + "x" * MAX_RAW_LENGTH + '"}')
+    driver = three_live()
+    driver.text("node1", '{"type":"strange","data":"' + "x" * MAX_RAW_LENGTH + '"}')
     for number in range(MAX_EVENTS):
-        scene.frame("node1", f"strange{number % 7}", {"n": number})
+        driver.frame("node1", f"strange{number % 7}", {"n": number})
     for term in range(2, MAX_LINES + 10):
-        scene.wait(100)
-        scene.beat(THREE[term % 3], term)
-    page = report(record(tmp_path / "many.helios", scene.observations))
+        driver.wait(100)
+        driver.beat(THREE[term % 3], term)
+    page = report(record(tmp_path / "many.helios", driver.observations))
     events = section(page, "Events and evidence")
     assert len(events.one("ol").all("li")) == MAX_EVENTS
     assert f"The first {MAX_EVENTS} are shown." in events.text
@@ -337,7 +339,7 @@ def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> 
 
     with pytest.raises(ExportCancelled):
         write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=is_cancelled)
-    assert [(one.name, one.read_text("utf-8")) for one in tmp_path.iterdir()] == [("report.html", "the old one")]
+    assert [(path.name, path.read_text("utf-8")) for path in tmp_path.iterdir()] == [("report.html", "the old one")]
 
 
 def test_progress_rises_to_one(stopped: Path) -> None:

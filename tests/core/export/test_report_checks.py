@@ -11,9 +11,9 @@ from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.etcd.live.metrics import FIELDS
-from tests.core.cluster.scene import NS, START_S, Scene, three_live
-from tests.core.export.reported import Element, record, report, section
-from tests.etcd.logs.real_logs import real_lines
+from tests.support.etcd.real_logs import real_lines
+from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
+from tests.support.reports import Element, record, report, section
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow
@@ -23,11 +23,11 @@ def findings(page: Element) -> dict[str, str]:
     return {topic.text: text.text for topic, text in zip(page.all("dt"), page.all("dd"), strict=True)}
 
 
-def beat(scene: Scene, seconds: int, *, writes: bool) -> Scene:
+def beat(driver: FoldDriver, seconds: int, *, writes: bool) -> FoldDriver:
     for _second in range(seconds):
-        scene.beat("node1", 1, 100 + writes * (scene.now_ns // NS - START_S))
-        scene.wait(1)
-    return scene
+        driver.beat("node1", 1, 100 + writes * (driver.now_ns // NS - START_S))
+        driver.wait(1)
+    return driver
 
 
 def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_path: Path) -> None:
@@ -52,10 +52,10 @@ def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> No
 
 
 def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
-    scene = beat(three_live(), 20, writes=True)
+    driver = beat(three_live(), 20, writes=True)
     for _second in range(40):
-        scene.wait(1)
-    page = report(record(tmp_path / "gap.helios", beat(scene, 20, writes=True).observations))
+        driver.wait(1)
+    page = report(record(tmp_path / "gap.helios", beat(driver, 20, writes=True).observations))
     assert "Nothing is known about another 41 s, in 1 gap." in findings(page)["Period"]
 
 
@@ -72,13 +72,13 @@ def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> Non
 
 @pytest.mark.slow
 def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tmp_path: Path) -> None:
-    def without_fields(one: Observation) -> Observation:
-        if '"values":' not in one.text:
-            return one
-        scrape = json.loads(one.text)
+    def without_fields(observation: Observation) -> Observation:
+        if '"values":' not in observation.text:
+            return observation
+        scrape = json.loads(observation.text)
         scrape["values"] = {name: value for name, value in scrape["values"].items() if name not in FIELDS}
-        return replace(one, text=json.dumps(scrape))
+        return replace(observation, text=json.dumps(scrape))
 
-    observations = [without_fields(one) for one in read_run(RECORDINGS / f"calm{SUFFIX}").product]
+    observations = [without_fields(item) for item in read_run(RECORDINGS / f"calm{SUFFIX}").product]
     page = report(record(tmp_path / "calm.helios", observations))
     assert GRAPHS["client_bytes"].title in section(page, "What could not be checked").text

@@ -22,8 +22,8 @@ from helios_desktop.core.export.report_graphs import (
 from helios_desktop.core.graphs.time_axis import AxisRange
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.guide import GATEWAY, Guide
-from tests.guide_server import EXAMPLES
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_server import EXAMPLES
 
 SPAN = (0, COLUMNS * NS)
 """One column per second."""

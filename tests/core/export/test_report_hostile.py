@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.export.report import visible
 from helios_desktop.core.journal.notes import Note
-from tests.core.cluster.scene import NS, START_S, THREE, Scene
-from tests.core.export.reported import Element, record, report, write_note
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver
+from tests.support.reports import Element, record, report, write_note
 
 MARKUP = (
     "<script>alert(1)</script>",
@@ -37,20 +37,20 @@ _CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u2
 def reported(text: str) -> tuple[Element, str]:
     """Return the report of a cluster that has `text` in every field, and the source of the page."""
     with tempfile.TemporaryDirectory() as folder:
-        scene = Scene()
-        scene.live(text, *THREE)
-        scene.beat()
+        driver = FoldDriver()
+        driver.live(text, *THREE)
+        driver.beat()
         for leader, term in (("node1", 1), (text, 2)):
-            scene.status(text, "Leader", term, 100, leader, (text, *THREE), node=text)
-            scene.frame(text, "latency", {"peers": {text: {"peer_id": text, "reachable": False}}})
-            scene.frame("node1", text, text)
-            scene.text("node1", text)
-            scene.frame("node1", "error", text)
-            scene.frame("node1", "state_change", {"old_state": text, "new_state": text, "term": term})
-            scene.frame("node1", "peer_change", {"event_type": text, "peer_id": text, "peer_address": text})
-            scene.wait(20)
+            driver.status(text, "Leader", term, 100, leader, (text, *THREE), node=text)
+            driver.frame(text, "latency", {"peers": {text: {"peer_id": text, "reachable": False}}})
+            driver.frame("node1", text, text)
+            driver.text("node1", text)
+            driver.frame("node1", "error", text)
+            driver.frame("node1", "state_change", {"old_state": text, "new_state": text, "term": term})
+            driver.frame("node1", "peer_change", {"event_type": text, "peer_id": text, "peer_address": text})
+            driver.wait(20)
         about = {"cluster": text, "environment": text, "sources": text}
-        path = record(Path(folder) / "hostile.helios", scene.observations, about=about)
+        path = record(Path(folder) / "hostile.helios", driver.observations, about=about)
         write_note(path, Note(1, START_S * NS, None, None, text, START_S * NS))
         return report(path), path.with_suffix(".html").read_text(encoding="utf-8")
 

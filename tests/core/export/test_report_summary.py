@@ -12,7 +12,7 @@ from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.incidents.builders import incident_of
+from tests.support.incidents import incident_of
 
 START_S = 1_800_000_000
 """2027-01-15 08:00:00 UTC"""
@@ -35,17 +35,19 @@ def incident(cause: str, node: str, since_s: float, until_s: float | None = None
     )
 
 
-def story(*incidents: Incident) -> RangeSummary:
+def summary_of(*incidents: Incident) -> RangeSummary:
     members = {name: ListedMember(name) for name in ("node1", "node2", "node3")}
     end = ClusterState(now_ns=ns(END_S), members=members, leaderships=(LeadershipSpan("node1", 1, ns(0)),))
-    end = replace(end, open_incidents=tuple(one for one in {i.key: i for i in incidents}.values() if not one.until_ns))
-    events = [Event("incident", one.since_ns, "", "", "", one, tick(one.since_ns)) for one in incidents]
+    end = replace(
+        end, open_incidents=tuple(item for item in {i.key: i for i in incidents}.values() if not item.until_ns)
+    )
+    events = [Event("incident", item.since_ns, "", "", "", item, tick(item.since_ns)) for item in incidents]
     return read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
 
 
 def test_longest_outage_is_the_title() -> None:
     short, long = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4)), Outage((ns(400), ns(401)), ns(440), ns(441))
-    found = story(
+    found = summary_of(
         incident("partitioned", "node1", 130, 489, outages=(short,), ending=Ending.RECOVERED),
         incident("stopped", "node2", 400),
         incident("stopped", "node2", 400, 550, outages=(long,), was_leader=True, votes=Votes(1, 3, 2)),
@@ -57,7 +59,7 @@ def test_longest_outage_is_the_title() -> None:
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
     outage = Outage((ns(100), ns(101)), ns(END_S), is_proved=False)
-    found = story(incident("unreachable", "node2", 100, outages=(outage,)))
+    found = summary_of(incident("unreachable", "node2", 100, outages=(outage,)))
     title, reason = headline(found)
     assert title == f"The observed members could not write for {outage.text}"
     assert reason.endswith("At the end of this report, it was not resolved.")
@@ -65,7 +67,7 @@ def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
 
 @pytest.mark.parametrize(("wrote", "title"), [(True, "Writes continued"), (False, "No outage was seen")])
 def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title: str) -> None:
-    found = story(
+    found = summary_of(
         incident("stopped", "node2", 100, 150, wrote=True), incident("frozen", "node3", 200, 250, wrote=wrote)
     )
     assert headline(found)[0] == title
@@ -73,13 +75,13 @@ def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title
 
 
 def test_slow_writes_are_the_title_if_none_stopped() -> None:
-    found = story(incident("slow_disk", "node2", 100, 150, wrote=True, slow_s=40))
+    found = summary_of(incident("slow_disk", "node2", 100, 150, wrote=True, slow_s=40))
     assert headline(found)[0] == "Writes were slow"
 
 
 @pytest.mark.parametrize(("node", "title"), [("", "Data was lost"), ("node2", "Writes continued")])
 def test_lost_data(node: str, title: str) -> None:
-    assert headline(story(incident("data_lost", node, 59, 70, wrote=True)))[0] == title
+    assert headline(summary_of(incident("data_lost", node, 59, 70, wrote=True)))[0] == title
 
 
 def test_without_any_leader_nothing_is_claimed() -> None:
@@ -92,4 +94,4 @@ def test_without_any_leader_nothing_is_claimed() -> None:
 
 def test_lost_data_is_the_title_even_if_another_fault_lasts() -> None:
     lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 120)
-    assert headline(story(replace(stopped, faults=(*lost.faults, *stopped.faults))))[0] == "Data was lost"
+    assert headline(summary_of(replace(stopped, faults=(*lost.faults, *stopped.faults))))[0] == "Data was lost"

@@ -12,26 +12,26 @@ from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.scene import THREE, latency, peer, three_live
-from tests.core.export.reported import record
-from tests.examples import IS_FUZZING
+from tests.support.examples import IS_FUZZING
+from tests.support.fold_driver import THREE, latency, peer, three_live
+from tests.support.reports import record
 
 
 def peak_bytes(path: Path, observations: int) -> int:
     """Return the peak memory use of a report with this number of observations."""
     if not path.exists():
-        scene, leader, term, beats = three_live(), "node1", 1, 0
-        while len(scene.observations) < observations:
+        driver, leader, term, beats = three_live(), "node1", 1, 0
+        while len(driver.observations) < observations:
             beats += 1
             if beats % 200 == 0:
                 term += 1
                 leader = THREE[term % 3]
-            scene.beat(leader, term, 100 * beats)
-            scene.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
-            scene.wait(1)
-            scene.events.clear()
-        record(path, scene.observations)
-        del scene
+            driver.beat(leader, term, 100 * beats)
+            driver.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
+            driver.wait(1)
+            driver.events.clear()
+        record(path, driver.observations)
+        del driver
     gc.collect()
     tracemalloc.start()
     try:

@@ -8,7 +8,7 @@ from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.guide import GATEWAY, Guide
+from tests.support.guide_messages import GATEWAY, Guide
 
 
 def bands_of(state: ClusterState) -> list[Band]:

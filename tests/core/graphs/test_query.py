@@ -35,7 +35,7 @@ from helios_desktop.core.model.observation import ConnectionChange, Phase, conne
 from helios_desktop.core.recordings import state_at
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.export.story import ABOUT, NS, OBSERVER, START_NS, status
+from tests.support.journals import ABOUT, NS, OBSERVER, START_NS, status
 
 RATE: Final = SeriesKey("commit_rate", "", "value")
 PERIOD_S: Final = 5

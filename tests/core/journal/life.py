@@ -115,7 +115,7 @@ class Kept:
     def within(self, since_ns: int, until_ns: int) -> "Kept":
         """Return the part that a recording of this time range should have."""
         return Kept(
-            [one for one in self.observations if since_ns <= one.received_ns < until_ns],
+            [observation for observation in self.observations if since_ns <= observation.received_ns < until_ns],
             {number: row for number, row in self.events.items() if since_ns <= row.at_ns < until_ns},
         )
 

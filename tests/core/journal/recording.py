@@ -24,8 +24,8 @@ class RecordedStream:
 
     def record(self, *seen: RecordedObservation) -> None:
         """Record observations as the monitor does."""
-        for one in seen:
-            self.appender.record(one)
+        for observation in seen:
+            self.appender.record(observation)
             if self.appender.wants_checkpoint:
                 self.appender.put_checkpoint(self.stream.checkpoint())
 
@@ -59,7 +59,7 @@ def read(path: Path) -> list[Observation]:
     with JournalReader(path) as reader:
         found = list(reader.observations())
     assert [seq for seq, _ in found] == list(range(1, len(found) + 1))
-    return [one for _, one in found]
+    return [item for _, item in found]
 
 
 class FaultyConnection(sqlite3.Connection):

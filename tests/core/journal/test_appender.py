@@ -24,11 +24,11 @@ from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.recordings.overview import Missing, OverviewReader
-from tests.core.journal.checks import check_whole
 from tests.core.journal.recording import a_run, faulty, read, recording, sqlite_error
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
+from tests.support.journal_checks import check_whole
+from tests.support.systems import removes_open_file
 from tests.support.waiting import until
-from tests.systems import removes_open_file
 
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
@@ -61,7 +61,7 @@ async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
             live.record(live.stream.derived())
             await asyncio.sleep(0)
         assert live.appender.status.problem == ""
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
     status = live.appender.status
     assert status.until_ns == live.stream.now_ns
     assert status.last_event == live.stream.next_event - 1
@@ -84,7 +84,7 @@ async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
     for _ in range(3):
         async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(10))
-        seen += [one.observation for one in live.stream.seen]
+        seen += [observation.observation for observation in live.stream.seen]
     assert read(path) == seen
     with JournalReader(path) as reader:
         assert [run.first_event for run in reader.runs()] == [START_NS // 1_000 + 10 * number for number in range(3)]
@@ -105,7 +105,7 @@ async def test_recording_starts_again_after_an_unexpected_error(tmp_path: Path, 
     # A batch that fails twice would block everything after it, so it becomes a gap.
     lost = 0 if failures == 1 else 3
     assert live.appender.lost == lost
-    assert read(path) == [one.observation for one in live.stream.seen[lost:]]
+    assert read(path) == [observation.observation for observation in live.stream.seen[lost:]]
     with JournalReader(path) as reader:
         assert [(gap.reason, gap.lost) for gap in reader.gaps()] == [("internal error", 3)] * bool(lost)
 
@@ -130,7 +130,7 @@ async def test_observations_wait_in_memory_while_the_disk_is_full(tmp_path: Path
         await live.recorded()
         await until(lambda: live.appender.status.is_recording and not live.problem)
         assert await live.appender.close() == 0
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
     with JournalReader(path) as reader:
         assert reader.gaps() == []
         assert len(reader.runs()) == 1  # it is still the same run
@@ -155,7 +155,7 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
         await until(lambda: live.appender.status.last_event == live.appender.first_event + kept - 1)
         live.record(*live.stream.frames(3))
         assert live.appender.lost == lost
-    seen = [one.observation for one in live.stream.seen]
+    seen = [observation.observation for observation in live.stream.seen]
     assert read(path) == seen[:kept] + seen[-3:]
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
@@ -250,7 +250,7 @@ async def test_status_names_the_disk_error_and_recording_resumes(
         switch.is_on = False
         await live.recorded()
         assert live.problem == ""
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -269,15 +269,15 @@ async def test_random_disk_errors_neither_lose_nor_duplicate_observations(tmp_pa
     turns = failures = 0
     while turns < 30 or not failures:  # a busy machine writes less often, with fewer errors
         turns += 1
-        for one in (*stream.frames(20), stream.derived(), stream.completing(stream.next_event - 1)):
-            appender.record(one)
+        for item in (*stream.frames(20), stream.derived(), stream.completing(stream.next_event - 1)):
+            appender.record(item)
         if appender.wants_checkpoint:
             appender.put_checkpoint(stream.checkpoint())
         failures += bool(appender.status.problem)
         await asyncio.sleep(0.005)
     is_over = True
     assert await appender.close() == 0
-    assert read(path) == [one.observation for one in stream.seen]
+    assert read(path) == [observation.observation for observation in stream.seen]
     with closing(open_journal(path)) as connection:
         check_whole(connection)
 
@@ -298,7 +298,7 @@ async def test_recording_begins_once_its_folder_can_be_created(tmp_path: Path) -
         live.record(*live.stream.frames(5))
         path.parent.unlink()
         await live.recorded()
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
 
 
 async def test_disk_problem_is_logged_once_while_it_lasts(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -343,7 +343,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
         await live.recorded()
         await until(lambda: live.appender.wants_checkpoint)
         live.record(*live.stream.frames(10))
-    later = [one.observation for one in live.stream.seen[10:]]
+    later = [observation.observation for observation in live.stream.seen[10:]]
     assert read(path) == later
     with JournalReader(path) as reader:
         (run,) = reader.runs()
@@ -364,7 +364,7 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
         _replace(path, other)
         live.record(*live.stream.frames(10))
         await live.recorded()
-    assert read(path) == [one.observation for one in [*old, *live.stream.seen[10:]]]
+    assert read(path) == [item.observation for item in [*old, *live.stream.seen[10:]]]
     with JournalReader(path) as reader:
         assert len(reader.runs()) == 2
 
@@ -396,7 +396,7 @@ async def test_recording_waits_while_another_program_locks_the_file(
             live.record(*live.stream.frames(10))
             await until(lambda: live.problem == "another program has locked the file")
         await live.recorded()
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
 
 
 async def test_damaged_journal_is_renamed_and_a_new_one_created(tmp_path: Path) -> None:
@@ -410,7 +410,7 @@ async def test_damaged_journal_is_renamed_and_a_new_one_created(tmp_path: Path) 
             await live.recorded()
             aside = live.appender.status.set_aside
         assert aside is not None
-        assert read(path) == [one.observation for one in live.stream.seen]
+        assert read(path) == [observation.observation for observation in live.stream.seen]
         kept.append(aside)
     assert [aside.read_bytes()[-1] for aside in kept] == [0, 1, 2]
     assert all(aside.name.startswith("a-damaged-") for aside in kept)
@@ -429,7 +429,7 @@ async def test_journal_that_is_damaged_while_recording_is_renamed(tmp_path: Path
         await live.recorded()
         aside = live.appender.status.set_aside
         assert live.appender.status.is_recording
-    seen = [one.observation for one in live.stream.seen]
+    seen = [observation.observation for observation in live.stream.seen]
     assert aside is not None
     assert (read(aside), read(path)) == (seen[:10], seen[10:])
 
@@ -469,7 +469,7 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
         finally:
             goes_on.set()
             monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 10.0)
-    assert read(path) == [one.observation for one in live.stream.seen]
+    assert read(path) == [observation.observation for observation in live.stream.seen]
 
 
 @pytest.mark.filterwarnings(
@@ -499,7 +499,7 @@ async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: 
     with JournalReader(path) as reader:
         found = list(reader.observations())
     assert [seq for seq, _ in found] == list(range(found[0][0], 20_001))
-    assert [one for _, one in found] == [one.observation for one in live.stream.seen[-len(found) :]]
+    assert [item for _, item in found] == [item.observation for item in live.stream.seen[-len(found) :]]
     with closing(open_journal(path)) as connection:
         check_whole(connection)
 

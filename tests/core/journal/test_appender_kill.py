@@ -16,9 +16,9 @@ import pytest
 
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
-from tests.core.journal.checks import check_whole
-from tests.examples import IS_FUZZING
-from tests.systems import posix_processes
+from tests.support.examples import IS_FUZZING
+from tests.support.journal_checks import check_whole
+from tests.support.systems import posix_processes
 
 KILLS: Final = 200 if IS_FUZZING else 20
 LONG_EVERY: Final = 20
@@ -112,7 +112,7 @@ def written_by_last(path: Path, before: int) -> int:
     """Return how many observations the last process wrote after the first `before`, and check their order."""
     with JournalReader(path) as reader:
         first_event = reader.runs()[-1].first_event
-        rows = [(seq, json.loads(one.text)["data"]["latency_ms"]) for seq, one in reader.observations(before)]
+        rows = [(seq, json.loads(item.text)["data"]["latency_ms"]) for seq, item in reader.observations(before)]
         found = reader.rows(range(first_event, reader.end_event()))
         events = [(number, found[number].seq) for number in sorted(found)]
     assert rows == [(before + 1 + number, number) for number in range(len(rows))]

@@ -12,8 +12,8 @@ from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording
 from tests.core.journal.test_appender_kill import victims
+from tests.support.systems import posix_processes, removes_open_file
 from tests.support.waiting import until
-from tests.systems import posix_processes, removes_open_file
 
 
 async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) -> None:

@@ -59,7 +59,7 @@ def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:
             with closing(sqlite3.connect(path)) as connection:
                 states = connection.execute("SELECT state FROM checkpoint").fetchall()
             contents[path] += b"".join(zlib.decompress(state) for (state,) in states)
-    return [(path.name, one) for path, content in contents.items() for one in secrets if one.encode() in content]
+    return [(path.name, item) for path, content in contents.items() for item in secrets if item.encode() in content]
 
 
 def save_all(journal: Path, frames: int) -> None:
@@ -67,7 +67,7 @@ def save_all(journal: Path, frames: int) -> None:
     save(journal, journal.with_suffix(".helios"), CREATOR)
     for path in journal.parent.glob("*.helios"):
         with JournalReader(path) as reader:
-            assert sum(one.kind is Kind.FRAME for _seq, one in reader.observations()) == frames
+            assert sum(item.kind is Kind.FRAME for _seq, item in reader.observations()) == frames
 
 
 @pytest.mark.slow
@@ -101,7 +101,7 @@ async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secret
                     gateway.accounts.revoke(token)
                 gateway.drop()
             await session.until(lambda: session.times_in(Phase.LIVE) >= 4)
-            await session.until(lambda: any(one.kind is Kind.REST for one in session.observations))
+            await session.until(lambda: any(observation.kind is Kind.REST for observation in session.observations))
     assert len(secrets) >= 4
     save_all(journal, session.frames())
     assert files_with_any(tmp_path, [*secrets, "admin123"]) == []

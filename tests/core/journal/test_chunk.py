@@ -18,8 +18,8 @@ from helios_desktop.core.journal.search import Search, latest_events
 from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.core.journal.checks import check_whole
 from tests.core.journal.stream import START_NS, ObservationStream
+from tests.support.journal_checks import check_whole
 
 FRAMES: Final = 70
 LONG: Final = 40_000
@@ -48,7 +48,7 @@ def reader(path: Path) -> Iterator[JournalReader]:
 
 
 def test_observations_with_long_texts_are_read(reader: JournalReader, stream: ObservationStream) -> None:
-    assert [one for _seq, one in reader.observations()] == _observations(stream)
+    assert [item for _seq, item in reader.observations()] == _observations(stream)
 
 
 def test_rows_with_long_texts_are_read(reader: JournalReader, stream: ObservationStream) -> None:
@@ -59,7 +59,7 @@ def test_events_with_long_texts_are_read(reader: JournalReader, stream: Observat
     search = Search(reader, replace(EventFilter(), types=frozenset({"latency"})))
     read = [event.observation for block in search.events() for event in block]
     assert read == [event.observation for event in stream.events.values()]
-    assert [one for block in search.observations() for one in block] == _observations(stream)
+    assert [item for block in search.observations() for item in block] == _observations(stream)
 
 
 def test_pattern_searches_long_texts(reader: JournalReader, stream: ObservationStream) -> None:
@@ -81,7 +81,7 @@ def test_invalid_item_rolls_back_the_batch(path: Path, stream: ObservationStream
 
 
 def _observations(stream: ObservationStream) -> list[Observation]:
-    return [one.observation for one in stream.seen]
+    return [observation.observation for observation in stream.seen]
 
 
 def test_small_batches_grow_one_chunk_that_readers_see_at_once(tmp_path: Path, stream: ObservationStream) -> None:
@@ -91,7 +91,7 @@ def test_small_batches_grow_one_chunk_that_readers_see_at_once(tmp_path: Path, s
         writer.begin_run(START_NS, 1, "test", 1)
         for _batch in range(20):
             writer.write([stream.frame(), stream.derived()])
-            assert [one for _seq, one in reader.observations()] == _observations(stream)
+            assert [item for _seq, item in reader.observations()] == _observations(stream)
         assert len(reader.chunks()) == 1
         assert reader.select("SELECT type, count(*) FROM event GROUP BY 1") == [("node_unreachable", 20)]
 

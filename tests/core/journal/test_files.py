@@ -21,7 +21,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.system.root import is_root
 from tests.core.journal.stream import ObservationStream
-from tests.systems import posix_files
+from tests.support.systems import posix_files
 
 
 def write(path: Path, frames: int = 50) -> None:

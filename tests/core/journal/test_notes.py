@@ -95,14 +95,14 @@ def test_note_in_a_foreign_file_is_an_error(tmp_path: Path) -> None:
         add_note(path, new_note("lost", START_NS, START_NS))
     with pytest.raises(RecordingError, match="not found"):
         remove_note(tmp_path / "gone.helios", 1)
-    assert [one.name for one in tmp_path.iterdir()] == ["letter.txt"]
+    assert [path.name for path in tmp_path.iterdir()] == ["letter.txt"]
 
 
 @given(st.text(st.characters(exclude_categories=())))
 def test_note_text_has_no_control_characters_and_a_maximum_length(text: str) -> None:
     tidy = tidy_text(text)
     assert len(tidy) <= MAX_CHARACTERS
-    assert all(one in "\n\t" or one.isprintable() or one.isspace() or ord(one) > 0xA0 for one in tidy)
+    assert all(item in "\n\t" or item.isprintable() or item.isspace() or ord(item) > 0xA0 for item in tidy)
     assert not set(tidy) & set("\x00\x1b\x85\u2028\u202e\u2066\u200f")
     tidy.encode()
     assert tidy_text(tidy) == tidy

@@ -18,8 +18,8 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import GIB, SPARE_PAGES, Retention, RetentionLimits
 from helios_desktop.core.journal.writer import NewRun, RecordingGap, Writer
 from helios_desktop.core.model.observation import ClockChange, tick
-from tests.core.journal.checks import check_whole, event_numbers, observation_numbers
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
+from tests.support.journal_checks import check_whole, event_numbers, observation_numbers
 
 SEGMENT: Final = 100
 SEGMENT_S: Final = SEGMENT * APART_NS / NS

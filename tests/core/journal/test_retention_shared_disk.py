@@ -77,8 +77,8 @@ def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
     calm, small, flooding = create(5), create(2), create(1)
     for _round in range(2):
         flooding.grow(flood)
-        for one in (calm, small, flooding):
-            one.retain()
+        for item in (calm, small, flooding):
+            item.retain()
     assert (calm.segments, small.segments) == (5, 2)
     assert 5 < flooding.segments < 15
     assert free_beside(tmp_path) >= GIB
@@ -88,8 +88,8 @@ def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJou
     journals = [create(2), create(2), create(2)]
     journals[0].grow(17)
     journals[1].grow(27)
-    for one in journals:
-        one.retain()
+    for journal in journals:
+        journal.retain()
     assert abs(journals[0].segments - journals[1].segments) <= 2
     assert journals[2].segments == 2
     assert free_beside(tmp_path) >= GIB

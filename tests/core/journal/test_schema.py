@@ -16,7 +16,7 @@ from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from tests.core.journal.recording import a_run, read, recording
-from tests.systems import assert_mode
+from tests.support.systems import assert_mode
 
 EARLIER: Final = Path(__file__).parents[2] / "fixtures" / "journals" / "version_2.journal"
 

@@ -20,7 +20,7 @@ from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, tokens
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.examples import examples
+from tests.support.examples import examples
 
 START_NS = 1_700_000_000_000_000_000
 NEWEST = 2**62
@@ -144,11 +144,11 @@ def test_search_equals_filtering_in_memory(
         )
         # Words that exist find more than random ones.
         there = data.draw(st.sampled_from(events))[3]
-        for one in (*chosen, EventFilter(text=there)):
-            expected = journal.log.select(one, 0)
-            older = older_pages(journal.search(one), limit)
-            assert numbers(older[::-1]) == expected, one
-            assert numbers(newer_pages(journal.search(one), limit)) == expected, one
+        for item in (*chosen, EventFilter(text=there)):
+            expected = journal.log.select(item, 0)
+            older = older_pages(journal.search(item), limit)
+            assert numbers(older[::-1]) == expected, item
+            assert numbers(newer_pages(journal.search(item), limit)) == expected, item
             assert all(before.first == after.end for before, after in itertools.pairwise(older))
     finally:
         journal.close()

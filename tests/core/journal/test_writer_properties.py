@@ -15,9 +15,9 @@ from helios_desktop.core.journal.retention import GIB, NOTE_MARGIN_NS, Retention
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
-from tests.core.journal.checks import check_headers, check_whole, event_numbers, observation_numbers
 from tests.core.journal.stream import NS, START_NS, ObservationStream
-from tests.examples import IS_FUZZING
+from tests.support.examples import IS_FUZZING
+from tests.support.journal_checks import check_headers, check_whole, event_numbers, observation_numbers
 
 pytestmark = [pytest.mark.slow, pytest.mark.fuzz, pytest.mark.timeout(900)]
 
@@ -155,7 +155,7 @@ class _JournalMachine(RuleBasedStateMachine):
             assert [seq for seq, _ in found] == [
                 seq for seq in range(1, len(self.expected) + 1) if seq not in self.gone
             ]
-            assert [one for _, one in found] == [self.expected[seq - 1] for seq, _ in found]
+            assert [item for _, item in found] == [self.expected[seq - 1] for seq, _ in found]
             assert all(gap in self.gaps for gap in reader.gaps())
         check_headers(self.connection)
 

@@ -40,7 +40,7 @@ def test_full_queue_counts_dropped_observations_as_a_gap() -> None:
     queue.mark_written()
     assert queue.waiting == 0
     assert put(queue, stream, 1) == [True]
-    seen = [one.observation for one in stream.seen]
+    seen = [observation.observation for observation in stream.seen]
     gap = RecordingGap(seen[kept].received_ns, seen[31].received_ns, "disk full", 31 - kept)
     assert queue.pop(100) == [gap, stream.seen[31]]
 

@@ -19,7 +19,7 @@ from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import decode
-from tests.core.cluster.scene import NS
+from tests.support.fold_driver import NS
 
 
 def line(event_type: str, body: Fact) -> str:

@@ -15,7 +15,7 @@ from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
-from tests.core.cluster.scene import NS, three_live
+from tests.support.fold_driver import NS, three_live
 
 OLD: Final = {
     "subject": "node2",

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp, parse_unix
-from tests.systems import sets_time_zone
+from tests.support.systems import sets_time_zone
 
 
 @pytest.mark.parametrize(

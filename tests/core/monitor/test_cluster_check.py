@@ -13,6 +13,6 @@ async def test_a_refused_password_goes_to_no_other_server() -> None:
         down, *addresses = parse_addresses(f"127.0.0.1:1 {first.url} {second.url}")
         check = ClusterCheck(ClusterConfig("", (down, *addresses), Credentials("admin", "wrong")))
         await check.run()
-    assert [one.cause for one in check.failures.values()] == [Cause.BAD_CREDENTIALS, Cause.REFUSED]
+    assert [failure.cause for failure in check.failures.values()] == [Cause.BAD_CREDENTIALS, Cause.REFUSED]
     assert check.results[addresses[1]] == []
     assert not check.is_worth_watching

@@ -23,11 +23,11 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
-from tests import guide_server
+from tests.support import guide_server
+from tests.support.trust import trusting
 from tests.tools.go_gateway.answers import StubResponse, failure, success
 from tests.tools.go_gateway.gateway import RealGateway
 from tests.tools.go_gateway.mode import Mode
-from tests.trust import trusting
 
 ADMIN = Credentials("admin", "admin123")
 STATUS_PATH = "/admin/cluster/status"

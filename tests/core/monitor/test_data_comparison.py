@@ -14,7 +14,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import DataPosition
 from helios_desktop.etcd.live.metrics import Scrape
 from helios_desktop.etcd.live.responses import DATA_HASH, METRICS
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.polled import PolledCluster
 
 
 class HashingMember:
@@ -50,10 +50,12 @@ async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | N
 
 async def test_compaction_between_two_hashes_is_no_difference() -> None:
     cluster = PolledCluster(3)
-    said = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
-    assert (said, cluster.texts) == ("The data of a, b and c is the same at revision 10.", [])
-    said = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
-    assert said.startswith("The data of b and c is the same at revision 10. a was not compared: the history was compa")
+    message = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
+    assert (message, cluster.texts) == ("The data of a, b and c is the same at revision 10.", [])
+    message = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
+    assert message.startswith(
+        "The data of b and c is the same at revision 10. a was not compared: the history was compa"
+    )
     assert cluster.texts == []
 
 
@@ -82,17 +84,17 @@ async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_re
 async def test_difference_that_is_not_confirmed_is_no_incident() -> None:
     cluster = PolledCluster(3)
     assert "is the same" in await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1), (5, 1)])
-    said = await compare(cluster, a=[(5, 1)], b=[(7, 1), (5, 1)] * 2, c=[(5, 1), (7, 1)] * 2)
-    assert said.endswith("no second comparison confirmed that. Change nothing, and compare again.")
+    message = await compare(cluster, a=[(5, 1)], b=[(7, 1), (5, 1)] * 2, c=[(5, 1), (7, 1)] * 2)
+    assert message.endswith("no second comparison confirmed that. Change nothing, and compare again.")
     assert cluster.texts == []
 
 
 async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() -> None:
     cluster = PolledCluster(3)
-    said = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
-    assert said.index("Back up") < said.index("replace c")
+    message = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
+    assert message.index("Back up") < message.index("replace c")
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[None])
-    assert [(one.cause, *one.nodes) for one in cluster.state.open_incidents] == [("data_differs", "c")]
+    assert [(incident.cause, *incident.nodes) for incident in cluster.state.open_incidents] == [("data_differs", "c")]
     before = cluster.state.health.level
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
     assert (before, cluster.state.health.level) == (Health.CRITICAL, Health.HEALTHY)
@@ -103,7 +105,7 @@ async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_b
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert cluster.state.health.headline == "Data differs between members"
     assert cluster.texts == ["data differs between members"]
-    assert [one.main.detail for one in cluster.state.open_incidents] == ["a / b at revision 10"]
+    assert [incident.main.detail for incident in cluster.state.open_incidents] == ["a / b at revision 10"]
     cluster.fail("b:1", Cause.TIMEOUT)
     cluster.connect("b:1")
     cluster.run(10)

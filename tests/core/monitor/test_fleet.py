@@ -70,166 +70,166 @@ class FleetWithoutNetwork:
 
 
 @pytest.fixture
-async def world() -> AsyncIterator[FleetWithoutNetwork]:
+async def driver() -> AsyncIterator[FleetWithoutNetwork]:
     made = FleetWithoutNetwork()
     yield made
     made.may_end.set()
     await made.fleet.end()
 
 
-async def test_every_opened_cluster_stays_live(world: FleetWithoutNetwork) -> None:
-    first = await world.fleet.open(config_of("a"))
-    second = await world.fleet.open(config_of("b"))
-    assert world.fleet.opened == (first, second)
+async def test_every_opened_cluster_stays_live(driver: FleetWithoutNetwork) -> None:
+    first = await driver.fleet.open(config_of("a"))
+    second = await driver.fleet.open(config_of("b"))
+    assert driver.fleet.opened == (first, second)
     assert isinstance(first.monitor, Monitor)
     assert isinstance(second.monitor, Monitor)
-    assert world.events == ["begin a", "begin b"]
+    assert driver.events == ["begin a", "begin b"]
 
 
-async def test_opening_a_cluster_again_returns_the_open_one(world: FleetWithoutNetwork) -> None:
+async def test_opening_a_cluster_again_returns_the_open_one(driver: FleetWithoutNetwork) -> None:
     config = config_of("a", saved_id="prod")
-    first = await world.fleet.open(config)
+    first = await driver.fleet.open(config)
     watched = first.monitor
     # The login path is learnt while connecting, and does not count as a different setting.
-    assert await world.fleet.open(replace(config, login_path="/api/v1/auth/login")) is first
+    assert await driver.fleet.open(replace(config, login_path="/api/v1/auth/login")) is first
     assert first.monitor is watched
-    assert world.events == ["begin prod"]
+    assert driver.events == ["begin prod"]
 
 
-async def test_opening_a_cluster_concurrently_returns_the_same_one(world: FleetWithoutNetwork) -> None:
+async def test_opening_a_cluster_concurrently_returns_the_same_one(driver: FleetWithoutNetwork) -> None:
     config = config_of("a")
-    one, other = await asyncio.gather(world.fleet.open(config), world.fleet.open(config))
-    assert one is other
-    one, other = await asyncio.gather(world.fleet.open_demo(), world.fleet.open_demo())
-    assert one is other
-    assert world.events == ["begin a", "serve", "begin demo"]
+    first, other = await asyncio.gather(driver.fleet.open(config), driver.fleet.open(config))
+    assert first is other
+    first, other = await asyncio.gather(driver.fleet.open_demo(), driver.fleet.open_demo())
+    assert first is other
+    assert driver.events == ["begin a", "serve", "begin demo"]
 
 
-async def test_new_password_restarts_the_monitor_when_the_journal_is_free(world: FleetWithoutNetwork) -> None:
-    opened = await world.fleet.open(config_of("a"))
-    world.is_slow = True
-    again = asyncio.create_task(world.fleet.open(config_of("a", typed="new")))
+async def test_new_password_restarts_the_monitor_when_the_journal_is_free(driver: FleetWithoutNetwork) -> None:
+    opened = await driver.fleet.open(config_of("a"))
+    driver.is_slow = True
+    again = asyncio.create_task(driver.fleet.open(config_of("a", typed="new")))
     for _turn in range(5):
         await asyncio.sleep(0)
-    assert world.events == ["begin a"]
-    world.may_end.set()
+    assert driver.events == ["begin a"]
+    driver.may_end.set()
     assert await again is opened
-    assert world.events == ["begin a", "end a", "begin a"]
+    assert driver.events == ["begin a", "end a", "begin a"]
     assert opened.monitor is not None
     assert opened.monitor.config.credentials.password == "new"
-    assert world.fleet.opened == (opened,)
+    assert driver.fleet.opened == (opened,)
 
 
-async def test_refused_password_is_retried_if_the_user_enters_it_again(world: FleetWithoutNetwork) -> None:
+async def test_refused_password_is_retried_if_the_user_enters_it_again(driver: FleetWithoutNetwork) -> None:
     config = config_of("a")
 
     async def refuse() -> LoginAnswer:
         raise CallError(Failure(Cause.BAD_CREDENTIALS))
 
-    opened = await world.fleet.open(config)
+    opened = await driver.fleet.open(config)
     with pytest.raises(CallError):
-        await world.fleet.refused.log_in(config.credentials, "a", refuse, is_renewal=True)
-    await world.fleet.open(config)
-    assert world.events == ["begin a"]
+        await driver.fleet.refused.log_in(config.credentials, "a", refuse, is_renewal=True)
+    await driver.fleet.open(config)
+    assert driver.events == ["begin a"]
     typed = replace(config, credentials=replace(config.credentials, is_typed=True))
     for _time in range(2):
-        assert await world.fleet.open(typed) is opened
-        assert world.events == ["begin a", "end a", "begin a"]
+        assert await driver.fleet.open(typed) is opened
+        assert driver.events == ["begin a", "end a", "begin a"]
 
 
-async def test_closed_cluster_is_removed_immediately(world: FleetWithoutNetwork) -> None:
-    gone, kept = await world.fleet.open(config_of("a")), await world.fleet.open(config_of("b"))
-    world.is_slow = True
-    closing = asyncio.create_task(world.fleet.close(gone))
+async def test_closed_cluster_is_removed_immediately(driver: FleetWithoutNetwork) -> None:
+    gone, kept = await driver.fleet.open(config_of("a")), await driver.fleet.open(config_of("b"))
+    driver.is_slow = True
+    closing = asyncio.create_task(driver.fleet.close(gone))
     await asyncio.sleep(0)
-    assert world.fleet.opened == (kept,)
+    assert driver.fleet.opened == (kept,)
     assert not closing.done()
-    reopened = asyncio.create_task(world.fleet.open(config_of("a")))
+    reopened = asyncio.create_task(driver.fleet.open(config_of("a")))
     await asyncio.sleep(0)
-    world.may_end.set()
+    driver.may_end.set()
     await closing
     assert await reopened is not gone
-    assert world.events == ["begin a", "begin b", "end a", "begin a"]
+    assert driver.events == ["begin a", "begin b", "end a", "begin a"]
 
 
-async def test_error_in_one_cluster_does_not_affect_others(world: FleetWithoutNetwork) -> None:
+async def test_error_in_one_cluster_does_not_affect_others(driver: FleetWithoutNetwork) -> None:
     errors: list[str] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(str(about["exception"])))
-    bad, good = await world.fleet.open(config_of("bad")), await world.fleet.open(config_of("good"))
+    bad, good = await driver.fleet.open(config_of("bad")), await driver.fleet.open(config_of("good"))
     last = bad.monitor
     sentences: list[str] = []
-    world.fleet.listen(lambda: sentences.append(bad.message))
-    world.faults.pop("bad").set()
+    driver.fleet.listen(lambda: sentences.append(bad.message))
+    driver.faults.pop("bad").set()
     await until(lambda: sentences)
     assert errors == ["a bug"]
     assert sentences == ["The monitor stopped because of an error in Helios Desktop: a bug"]
     assert (bad.monitor, good.message) == (last, "")
-    assert world.fleet.opened == (bad, good)
-    assert await world.fleet.open(bad.config) is bad
+    assert driver.fleet.opened == (bad, good)
+    assert await driver.fleet.open(bad.config) is bad
     assert bad.message == ""
     assert bad.monitor is not last
-    assert "end good" not in world.events
+    assert "end good" not in driver.events
 
 
-async def test_demo_is_served_while_it_is_open(world: FleetWithoutNetwork) -> None:
-    demo = await world.fleet.open_demo()
+async def test_demo_is_served_while_it_is_open(driver: FleetWithoutNetwork) -> None:
+    demo = await driver.fleet.open_demo()
     assert demo.demo is not None
-    assert world.fleet.opened == (demo,)
+    assert driver.fleet.opened == (demo,)
     # A connection to the demo gateway by URL counts as another cluster.
-    by_hand = await world.fleet.open(config_of("demo"))
+    by_hand = await driver.fleet.open(config_of("demo"))
     assert by_hand is not demo
-    await world.fleet.close(by_hand)
-    await world.fleet.close(demo)
-    assert world.events == ["serve", "begin demo", "begin demo", "end demo", "end demo", "served"]
-    assert await world.fleet.open_demo() is not demo
+    await driver.fleet.close(by_hand)
+    await driver.fleet.close(demo)
+    assert driver.events == ["serve", "begin demo", "begin demo", "end demo", "end demo", "served"]
+    assert await driver.fleet.open_demo() is not demo
 
 
-async def test_demo_that_cannot_be_served_can_be_retried(world: FleetWithoutNetwork) -> None:
-    world.demo_error = OSError("no port")
+async def test_demo_that_cannot_be_served_can_be_retried(driver: FleetWithoutNetwork) -> None:
+    driver.demo_error = OSError("no port")
     with pytest.raises(OSError, match="no port"):
-        await world.fleet.open_demo()
-    assert world.fleet.opened == ()
-    world.demo_error = None
-    assert (await world.fleet.open_demo()).monitor is not None
+        await driver.fleet.open_demo()
+    assert driver.fleet.opened == ()
+    driver.demo_error = None
+    assert (await driver.fleet.open_demo()).monitor is not None
 
 
-async def test_cluster_without_data_has_a_sentence(world: FleetWithoutNetwork) -> None:
-    world.silent.add("a")
-    opened = await world.fleet.open(config_of("a"))
+async def test_cluster_without_data_has_a_sentence(driver: FleetWithoutNetwork) -> None:
+    driver.silent.add("a")
+    opened = await driver.fleet.open(config_of("a"))
     assert (opened.monitor, opened.message) == (None, "Another window watches it.")
 
 
-async def test_cancelled_caller_leaves_the_cluster_open(world: FleetWithoutNetwork) -> None:
-    asking = asyncio.create_task(world.fleet.open(config_of("a")))
+async def test_cancelled_caller_leaves_the_cluster_open(driver: FleetWithoutNetwork) -> None:
+    asking = asyncio.create_task(driver.fleet.open(config_of("a")))
     await asyncio.sleep(0)
     asking.cancel()
     await asyncio.wait({asking})
-    (opened,) = world.fleet.opened
+    (opened,) = driver.fleet.opened
     async with asyncio.timeout(60):
         await opened.is_ready.wait()
     assert opened.monitor is not None
 
 
-async def test_listeners_are_called_until_they_stop(world: FleetWithoutNetwork) -> None:
+async def test_listeners_are_called_until_they_stop(driver: FleetWithoutNetwork) -> None:
     seen: list[tuple[OpenCluster, ...]] = []
-    stop = world.fleet.listen(lambda: seen.append(world.fleet.opened))
-    opened = await world.fleet.open(config_of("a"))
-    await world.fleet.close(opened)
+    stop = driver.fleet.listen(lambda: seen.append(driver.fleet.opened))
+    opened = await driver.fleet.open(config_of("a"))
+    await driver.fleet.close(opened)
     assert seen[0] == (opened,)
     assert seen[-1] == ()
     stop()
     count = len(seen)
-    await world.fleet.open(config_of("a"))
+    await driver.fleet.open(config_of("a"))
     assert len(seen) == count
 
 
-async def test_end_stops_all_clusters(world: FleetWithoutNetwork) -> None:
+async def test_end_stops_all_clusters(driver: FleetWithoutNetwork) -> None:
     before = asyncio.all_tasks()
-    await world.fleet.open(config_of("a"))
-    await world.fleet.open_demo()
-    await world.fleet.end()
+    await driver.fleet.open(config_of("a"))
+    await driver.fleet.open_demo()
+    await driver.fleet.end()
     assert asyncio.all_tasks() == before
-    assert sorted(world.events[-3:]) == ["end a", "end demo", "served"]
+    assert sorted(driver.events[-3:]) == ["end a", "end demo", "served"]
 
 
 def test_clusters_are_compared_by_profile_or_gateways() -> None:

@@ -12,9 +12,9 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.polled import PolledCluster
+from tests.support.systems import posix_files
 from tests.support.waiting import until
-from tests.systems import posix_files
 
 CONFIG = ClusterConfig("prod", parse_addresses("etcds://a:1"), Credentials())
 IDS = {"cluster_id": "7", "member_id": "2"}

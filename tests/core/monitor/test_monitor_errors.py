@@ -113,7 +113,7 @@ async def test_frame_that_breaks_the_fold_stays_at_its_member(
     monkeypatch.setattr("helios_desktop.core.cluster.projection.fold", broken_fold)
     monitor, running = await watching(CONFIG)
     causes: asyncio.Queue[Cause] = asyncio.Queue()
-    monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].connection.cause))
+    monitor.listen(lambda item, _events: causes.put_nowait(monitor.state.observers[item.observer].connection.cause))
     FakeSession.on_observation(Observation("127.0.0.1:8080", 1, 1, Kind.FRAME, "odd"))
     FakeSession.on_observation(Observation("other", 1, 1, Kind.FRAME, PONG))
     async with asyncio.timeout(60):

@@ -15,7 +15,7 @@ from helios_desktop.core.journal.events import event_row
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS
-from tests.core.sources.helios.captured import captured_frames
+from tests.support.captured_frames import captured_frames
 
 GUIDE = (
     ("status", {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 9, "leader": "node1"}),

@@ -19,8 +19,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.e2e.etcd.cluster import free_port
-from tests.etcd.live.fake_member import FakeMember
+from tests.support.etcd.cluster import free_port
+from tests.support.etcd.fake_member import FakeMember
 from tests.support.waiting import until
 
 
@@ -86,4 +86,4 @@ async def test_member_that_has_moved_is_watched_at_its_new_address(tmp_path: Pat
             await until(lambda: has_phase(monitor, name_of(third), Phase.LIVE))
             assert has_phase(monitor, old, Phase.CLOSED)
             expected = {name_of(second), name_of(third)}
-            await until(lambda: {one.name for one in KnownMembers(config, tmp_path).addresses()} == expected)
+            await until(lambda: {address.name for address in KnownMembers(config, tmp_path).addresses()} == expected)

@@ -43,7 +43,7 @@ async def test_three_gateways_are_merged_and_one_can_stop() -> None:
         await until_state(monitor, lambda state: state.health.tolerance == 1)
         names = {node: parse_address(port.url).host_and_port for node, port in gateway.ports.items()}
         assert set(monitor.state.observers) == set(names.values())
-        assert {one.node: name for name, one in monitor.state.observers.items()} == names
+        assert {observer.node: name for name, observer in monitor.state.observers.items()} == names
         first = monitor.state.health.leader
         assert first is not None
         await cluster.apply(Stop(first))

@@ -21,7 +21,7 @@ from helios_desktop.core.sources.net import retry
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
 from tests.core.sources.helios.small_gateway import SmallGateway, served
-from tests.etcd.live.fake_member import TOKEN, FakeMember, status_of
+from tests.support.etcd.fake_member import TOKEN, FakeMember, status_of
 from tests.support.waiting import until_state
 
 

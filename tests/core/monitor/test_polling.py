@@ -17,7 +17,7 @@ from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.sources.net.failures import explain
-from tests.core.cluster.scene import Scene, real_data
+from tests.support.fold_driver import FoldDriver, real_data
 
 GATEWAY = "gw:8443"
 RAFT_OFF = "Raft not enabled\n"
@@ -25,109 +25,109 @@ STATUS = frozenset({Status})
 POLLED = frozenset({Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
 
 
-def opened() -> Scene:
-    scene = Scene()
-    scene.live(GATEWAY)
-    scene.frame(GATEWAY, "pong", None)
-    return scene
+def opened() -> FoldDriver:
+    driver = FoldDriver()
+    driver.live(GATEWAY)
+    driver.frame(GATEWAY, "pong", None)
+    return driver
 
 
-def why(scene: Scene) -> Cause:
-    return missing_status_cause(scene.observer(GATEWAY), scene.now_ns)
+def why(driver: FoldDriver) -> Cause:
+    return missing_status_cause(driver.observer(GATEWAY), driver.now_ns)
 
 
-def wanted(scene: Scene) -> frozenset[type[Body]]:
-    return messages_to_poll(scene.state, scene.observer(GATEWAY), scene.now_ns)
+def wanted(driver: FoldDriver) -> frozenset[type[Body]]:
+    return messages_to_poll(driver.state, driver.observer(GATEWAY), driver.now_ns)
 
 
 def test_missing_status_is_polled_over_rest_before_it_is_reported() -> None:
-    scene = opened()
-    scene.wait(5)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
-    scene.wait(2)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, STATUS)
-    scene.wait(5)
-    assert why(scene) is Cause.NO_STATUS
+    driver = opened()
+    driver.wait(5)
+    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
+    driver.wait(2)
+    assert (why(driver), wanted(driver)) == (Cause.NONE, STATUS)
+    driver.wait(5)
+    assert why(driver) is Cause.NO_STATUS
 
 
 @pytest.mark.parametrize(
     ("status", "text"), [(503, RAFT_OFF), (500, "Failed to get cluster status: raft not enabled\n")]
 )
 def test_rest_confirms_that_raft_is_not_enabled(status: int, text: str) -> None:
-    scene = opened()
-    scene.wait(7)
-    scene.rest(GATEWAY, RestCall.STATUS, text, status)
-    assert (why(scene), wanted(scene)) == (Cause.RAFT_NOT_ENABLED, STATUS)
-    scene.real_status(GATEWAY, node="node1")
-    assert why(scene) is Cause.NONE
+    driver = opened()
+    driver.wait(7)
+    driver.rest(GATEWAY, RestCall.STATUS, text, status)
+    assert (why(driver), wanted(driver)) == (Cause.RAFT_NOT_ENABLED, STATUS)
+    driver.real_status(GATEWAY, node="node1")
+    assert why(driver) is Cause.NONE
 
 
 def test_other_rest_errors_do_not_mean_that_raft_is_disabled() -> None:
-    scene = opened()
-    scene.wait(12)
-    scene.rest(GATEWAY, RestCall.STATUS, "Rate limit exceeded\n", 429)
-    assert why(scene) is Cause.NO_STATUS
+    driver = opened()
+    driver.wait(12)
+    driver.rest(GATEWAY, RestCall.STATUS, "Rate limit exceeded\n", 429)
+    assert why(driver) is Cause.NO_STATUS
 
 
 def test_status_over_rest_is_used_and_reported_as_polled() -> None:
-    scene = opened()
+    driver = opened()
     for _beat in range(3):
-        scene.wait(5)
-        scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
-    assert why(scene) is Cause.STATUS_BY_REST
-    assert (scene.state.health.leader, scene.node("node1").is_stale) == ("node1", False)
-    assert Status in wanted(scene)
+        driver.wait(5)
+        driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+    assert why(driver) is Cause.STATUS_BY_REST
+    assert (driver.state.health.leader, driver.node("node1").is_stale) == ("node1", False)
+    assert Status in wanted(driver)
 
 
 def test_blocked_websocket_is_replaced_by_polling() -> None:
-    scene = Scene()
-    scene.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
-    scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
-    assert (scene.state.health.leader, scene.node("node1").is_stale) == ("node1", False)
-    assert wanted(scene) == POLLED
-    scene.wait(12)
-    assert scene.node("node1").is_stale
+    driver = FoldDriver()
+    driver.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+    assert (driver.state.health.leader, driver.node("node1").is_stale) == ("node1", False)
+    assert wanted(driver) == POLLED
+    driver.wait(12)
+    assert driver.node("node1").is_stale
 
 
 def test_disabled_topic_is_not_polled() -> None:
-    scene = opened()
-    scene.real_status(GATEWAY, node="node1")
-    scene.text(GATEWAY, subscribe_frame(frozenset()), Kind.SENT)
-    scene.wait(60)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
+    driver = opened()
+    driver.real_status(GATEWAY, node="node1")
+    driver.text(GATEWAY, subscribe_frame(frozenset()), Kind.SENT)
+    driver.wait(60)
+    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
 
 
 def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
-    scene = opened()
-    scene.real_status(GATEWAY, node="node1")
-    assert wanted(scene) == POLLED
-    scene.frame(GATEWAY, "custom_metrics", {"total_metrics": 0, "metrics": {}})
-    assert wanted(scene) == POLLED - {CustomMetrics}
+    driver = opened()
+    driver.real_status(GATEWAY, node="node1")
+    assert wanted(driver) == POLLED
+    driver.frame(GATEWAY, "custom_metrics", {"total_metrics": 0, "metrics": {}})
+    assert wanted(driver) == POLLED - {CustomMetrics}
 
 
 def test_status_is_polled_once_after_the_leader_changed() -> None:
-    scene = Scene()
-    scene.live("node1", "node2")
+    driver = FoldDriver()
+    driver.live("node1", "node2")
     for node in ("node1", "node2"):
-        scene.real_status(node, "Leader" if node == "node1" else "Follower")
-        scene.wait(1)
-    scene.real_status("node2", "Leader", 2)
-    old_leader = scene.observer("node1")
-    assert Status in messages_to_poll(scene.state, old_leader, scene.now_ns)
-    scene.wait(1)
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 2, 50, ("node1", "node2")))
-    assert Status not in messages_to_poll(scene.state, scene.observer("node1"), scene.now_ns)
+        driver.real_status(node, "Leader" if node == "node1" else "Follower")
+        driver.wait(1)
+    driver.real_status("node2", "Leader", 2)
+    old_leader = driver.observer("node1")
+    assert Status in messages_to_poll(driver.state, old_leader, driver.now_ns)
+    driver.wait(1)
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 2, 50, ("node1", "node2")))
+    assert Status not in messages_to_poll(driver.state, driver.observer("node1"), driver.now_ns)
 
 
 def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
-    scene = opened()
-    scene.status(GATEWAY, node="node1")
+    driver = opened()
+    driver.status(GATEWAY, node="node1")
     for _beat in range(10):
-        scene.wait(5)
-        scene.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
+        driver.wait(5)
+        driver.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     # Over REST, our own gateway uses the error message of a gateway without Raft.
-    scene.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
+    driver.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
+    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
 
 
 def test_each_cause_has_its_own_message_and_next_step() -> None:

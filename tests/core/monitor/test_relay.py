@@ -36,4 +36,4 @@ async def test_impossible_time_from_a_gateway_is_ignored(tmp_path: Path, at_ns: 
     assert monitor.state.now_ns == START_NS + NS
     assert await monitor.close_recording() == 0
     with JournalReader(appender.path) as reader:
-        assert [one for _seq, one in reader.observations()] == [tick(START_NS + NS)]
+        assert [item for _seq, item in reader.observations()] == [tick(START_NS + NS)]

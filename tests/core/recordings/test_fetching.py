@@ -31,9 +31,9 @@ from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from tests.core.cluster.scene import captured
-from tests.core.export import reported
-from tests.core.journal.checks import check_whole
+from tests.support import reports as reported
+from tests.support.fold_driver import captured
+from tests.support.journal_checks import check_whole
 
 pytestmark = pytest.mark.slow
 
@@ -73,8 +73,8 @@ class Pair:
             here = ClusterProjection(whole.state, EventLog(start=max(attempt.log.end, now_ns // 1_000)), whole.series)
             start = NewRun(now_ns, now_ns, here.log.end, history_since_ns=now_ns - self.length_ns)
             writer.write([start, checkpoint_of(here, {})])
-            for one in self.seen[first:end]:
-                writer.write([here.apply(one)])
+            for item in self.seen[first:end]:
+                writer.write([here.apply(item)])
 
     async def download(self, since_ns: int, until_ns: int, target: Path) -> bool:
         """Save a part of the gateway's recording, unless it cannot be reached."""
@@ -93,7 +93,7 @@ def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pai
     monkeypatch.setattr(reported, "CHECKPOINT_EVERY", 20)
     seen = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
     # A real clock does not give two observations the same nanosecond.
-    return Pair([replace(one, received_ns=one.received_ns + number) for number, one in enumerate(seen)], tmp_path)
+    return Pair([replace(item, received_ns=item.received_ns + number) for number, item in enumerate(seen)], tmp_path)
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -111,7 +111,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
     pair.is_reachable = True
     await fetch_history(pair.laptop, pair.download, lambda: None)
     with JournalReader(pair.laptop) as here, JournalReader(pair.gateway) as there:
-        assert [one for _seq, one in here.observations()] == pair.seen[: ends[-1]]
+        assert [item for _seq, item in here.observations()] == pair.seen[: ends[-1]]
         for reader in (here, there):
             assert not reader.gaps()
         last = [[seq for seq, _one in reader.observations()][ends[-1] - 1] for reader in (here, there)]
@@ -126,7 +126,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
 async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
     hour_ns = 5 * NS
     restarted = next(
-        at for at, one in enumerate(pair.seen) if one.received_ns // hour_ns > pair.seen[0].received_ns // hour_ns + 1
+        at for at, item in enumerate(pair.seen) if item.received_ns // hour_ns > pair.seen[0].received_ns // hour_ns + 1
     )
     pair.gateway.unlink()
     pair.restart_gateway(restarted)
@@ -142,7 +142,7 @@ async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) ->
         await fetch_history(pair.laptop, download, lambda: None)
     await fetch_history(pair.laptop, pair.download, lambda: None)
     with JournalReader(pair.laptop) as reader:
-        assert [one for _seq, one in reader.observations()] == pair.seen
+        assert [item for _seq, item in reader.observations()] == pair.seen
         assert not reader.gaps()
     with closing(open_journal(pair.laptop)) as connection:
         check_whole(connection)
@@ -167,7 +167,7 @@ async def test_second_connect_to_a_gateway_leaves_one_gap(pair: Pair) -> None:
     pair.watch(50, 60)
     await fetch_history(pair.laptop, pair.download, lambda: None)
     with JournalReader(pair.laptop) as reader:
-        assert [one for _seq, one in reader.observations()] == pair.seen[:60]
+        assert [item for _seq, item in reader.observations()] == pair.seen[:60]
         assert not reader.gaps()
 
 
@@ -199,7 +199,7 @@ async def test_gap_that_a_gateway_will_fill_is_not_fetched_again(pair: Pair) -> 
         connection.execute("INSERT INTO gap VALUES (NULL, ?, ?, ?, 0)", (since_ns, since_ns + NS, NOT_FETCHED))
     await fetch_history(pair.laptop, pair.download, lambda: None)
     with JournalReader(pair.laptop) as reader:
-        assert [one for _seq, one in reader.observations()] == pair.seen
+        assert [item for _seq, item in reader.observations()] == pair.seen
 
 
 async def test_part_is_requested_again_as_often_as_the_gateway_asks(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ import pytest
 from helios_desktop.api import read_recording
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
-from tests.etcd.logs.real_logs import REAL
-from tests.systems import assert_mode
+from tests.support.etcd.real_logs import REAL
+from tests.support.systems import assert_mode
 
 STOPS = REAL / "stops.tar.xz"
 

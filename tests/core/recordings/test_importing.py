@@ -15,7 +15,7 @@ from helios_desktop.core.recordings.importing import import_logs
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.recordings.saving import Creator, rebuild, save
 from helios_desktop.core.recordings.state_at import state_then
-from tests.etcd.logs.real_logs import REAL, real_lines
+from tests.support.etcd.real_logs import REAL, real_lines
 
 
 def imported(case: str, folder: Path) -> Path:
@@ -101,10 +101,10 @@ def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:
     (tmp_path / "more.txt").write_text("They do not answer.\n")
     paths = [tmp_path / "notes.txt", tmp_path / "more.txt", REAL / "stops.tar.xz", REAL / "paused-leader.tar.xz"]
     remarks = import_logs(paths, tmp_path / "out.helios", lambda _done, _total: None).remarks
-    (skipped,) = (one for one in remarks if one.startswith("Skipped "))
+    (skipped,) = (remark for remark in remarks if remark.startswith("Skipped "))
     assert "notes.txt" in skipped
     assert "more.txt" in skipped
-    assert any(one.startswith("Left out: the logs of ") for one in remarks)
+    assert any(remark.startswith("Left out: the logs of ") for remark in remarks)
     with opened(tmp_path / "out.helios") as reader:
         assert read_manifest(reader).remarks == remarks
 

@@ -26,7 +26,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.journal.checks import damage_page_of
+from tests.support.journal_checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
 
 BEGIN_NS = 1_800_000_000 * NS

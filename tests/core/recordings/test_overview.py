@@ -15,15 +15,15 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.overview import Missing, MissingPeriod, OverviewReader
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.core.journal.stream import APART_NS, ObservationStream
-from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on, journal
-from tests.qt.scene import NS, START_S
+from tests.support.fakes import NS, START_S
+from tests.support.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on, journal
 
 
 @pytest.fixture
 async def path(tmp_path: Path) -> Path:
     """Create a journal of two runs, with an election in the second one."""
-    story = await journal(tmp_path / "a.journal")
-    await story.monitor.close_recording()
+    fake = await journal(tmp_path / "a.journal")
+    await fake.monitor.close_recording()
     return tmp_path / "a.journal"
 
 
@@ -53,17 +53,17 @@ async def test_overview_marks_the_time_between_two_runs_as_missing(path: Path) -
 
 async def test_overview_shows_gaps_and_periods_without_data(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    story = await begin(path)
-    story.go_live()
-    go_on(story, 20)
-    lost_ns = story.now_ns
+    fake = await begin(path)
+    fake.go_live()
+    go_on(fake, 20)
+    lost_ns = fake.now_ns
     for node in ("node1", "node2", "node3"):
-        story.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    story.now_s += 40
-    story.tick()
-    story.go_live()
-    go_on(story, 5)
-    await story.monitor.close_recording()
+        fake.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    fake.now_s += 40
+    fake.tick()
+    fake.go_live()
+    go_on(fake, 5)
+    await fake.monitor.close_recording()
     connection = open_journal(path)
     Writer(connection).write([RecordingGap(lost_ns - 9 * NS, lost_ns - 8 * NS, "disk full", 3)])
     connection.close()
@@ -127,10 +127,10 @@ async def test_overview_of_a_growing_journal_is_updated(tmp_path: Path) -> None:
 
 
 async def test_overview_uses_the_state_of_the_active_recorder(tmp_path: Path) -> None:
-    story = await journal(tmp_path / "a.journal")
-    await story.monitor.close_recording()
+    fake = await journal(tmp_path / "a.journal")
+    await fake.monitor.close_recording()
     overview_reader = OverviewReader(tmp_path / "a.journal")
-    folded, from_state = overview_reader.read(), overview_reader.read(None, story.monitor.state)
+    folded, from_state = overview_reader.read(), overview_reader.read(None, fake.monitor.state)
     overview_reader.close()
     assert from_state.leads == folded.leads
 
@@ -161,17 +161,17 @@ async def test_many_events_are_spread_over_their_chunks(path: Path, monkeypatch:
 async def test_older_leaders_are_read_from_earlier_states(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in ("core.cluster.view", "core.cluster.history.roles"):
         monkeypatch.setattr(f"helios_desktop.{module}.MAX_SPANS", 4)
-    story = await begin(tmp_path / "a.journal")
-    story.go_live()
+    fake = await begin(tmp_path / "a.journal")
+    fake.go_live()
     for term in range(5, 16):
-        story.now_s += 2
+        fake.now_s += 2
         leader = f"node{term % 3 + 1}"
         for node in ("node1", "node2", "node3"):
-            story.status(node, leader=leader, term=term)
-    story.now_s += 1
-    story.tick()
-    await story.monitor.close_recording()
-    assert len(story.monitor.state.leaderships) == 4
+            fake.status(node, leader=leader, term=term)
+    fake.now_s += 1
+    fake.tick()
+    await fake.monitor.close_recording()
+    assert len(fake.monitor.state.leaderships) == 4
     overview_reader = OverviewReader(tmp_path / "a.journal")
     survey = overview_reader.read()
     overview_reader.close()

@@ -11,8 +11,8 @@ from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
-from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, events_of, journal
-from tests.qt.scene import NS, START_S, Story
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.recordings import BETWEEN_S, FIRST_RUN_S, events_of, journal
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +21,7 @@ BEGIN_S = END_S + BETWEEN_S
 
 
 @pytest.fixture
-async def story(tmp_path: Path) -> Story:
+async def fake(tmp_path: Path) -> FakeCluster:
     """Return a cluster that was recorded in two runs."""
     made = await journal(tmp_path / "a.journal")
     await made.monitor.close_recording()
@@ -29,9 +29,9 @@ async def story(tmp_path: Path) -> Story:
 
 
 @pytest.fixture
-async def replay(tmp_path: Path, story: Story) -> AsyncIterator[Replay]:
+async def replay(tmp_path: Path, fake: FakeCluster) -> AsyncIterator[Replay]:
     """Yield its replay, from the beginning."""
-    made = await open_replay(tmp_path / "a.journal", story.monitor.config)
+    made = await open_replay(tmp_path / "a.journal", fake.monitor.config)
     yield made
     await made.close()
 
@@ -42,17 +42,17 @@ async def test_replay_starts_at_the_beginning(replay: Replay) -> None:
     assert replay.recording is None
 
 
-async def test_replay_starts_at_the_given_time(tmp_path: Path, story: Story) -> None:
-    replay = await open_replay(tmp_path / "a.journal", story.monitor.config, START_S * NS + 7 * NS + 1)
+async def test_replay_starts_at_the_given_time(tmp_path: Path, fake: FakeCluster) -> None:
+    replay = await open_replay(tmp_path / "a.journal", fake.monitor.config, START_S * NS + 7 * NS + 1)
     assert replay.now_ns() == START_S * NS + 7 * NS + 1
     assert replay.state.now_ns == START_S * NS + 7 * NS
     await replay.close()
 
 
-async def test_empty_recording_cannot_be_replayed(tmp_path: Path, story: Story) -> None:
+async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
     open_recording(tmp_path / "a.helios").close()
     with pytest.raises(EmptyError):
-        await open_replay(tmp_path / "a.helios", story.monitor.config)
+        await open_replay(tmp_path / "a.helios", fake.monitor.config)
 
 
 @pytest.mark.parametrize("at_s", [START_S - 100, START_S + 11, END_S + 10, BEGIN_S + 5, BEGIN_S + 1_000])
@@ -74,10 +74,10 @@ async def test_short_seek_forwards_continues_the_log(replay: Replay) -> None:
     assert replay.state.now_ns == (START_S + 10) * NS
 
 
-async def test_end_has_the_last_live_state(replay: Replay, story: Story) -> None:
+async def test_end_has_the_last_live_state(replay: Replay, fake: FakeCluster) -> None:
     await replay.seek(replay.last_ns)
-    assert replay.state.health.leader == story.monitor.state.health.leader == "node2"
-    assert replay.state.nodes == story.monitor.state.nodes
+    assert replay.state.health.leader == fake.monitor.state.health.leader == "node2"
+    assert replay.state.nodes == fake.monitor.state.nodes
 
 
 async def test_concurrent_seeks_end_at_the_last_one(replay: Replay) -> None:
@@ -108,7 +108,7 @@ async def test_seek_to_an_event(replay: Replay) -> None:
     assert replay.now_ns() == at_ns
 
 
-async def test_end_of_a_growing_journal_is_updated(tmp_path: Path, story: Story) -> None:
+async def test_end_of_a_growing_journal_is_updated(tmp_path: Path, fake: FakeCluster) -> None:
     path = tmp_path / "b.journal"
     live = await journal(path)
     replay = await open_replay(path, live.monitor.config)

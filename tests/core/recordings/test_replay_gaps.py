@@ -10,8 +10,8 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
-from tests.qt.recordings import go_on
-from tests.qt.scene import NS, START_S, Story
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.recordings import go_on
 from tests.support.waiting import until
 
 BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
@@ -24,29 +24,29 @@ class JournalWithGaps:
         self.path = path
         self.appender = JournalAppender(path, RunInfo(round(START_S * NS), "test", FOLD_VERSION, {"cluster": "Demo"}))
 
-    async def begin(self) -> Story:
+    async def begin(self) -> FakeCluster:
         """Record for some seconds."""
         await self.appender.open()
-        story = Story(appender=self.appender)
-        story.go_live()
-        go_on(story, BEFORE_S)
-        await self.is_written(story)
-        return story
+        fake = FakeCluster(appender=self.appender)
+        fake.go_live()
+        go_on(fake, BEFORE_S)
+        await self.is_written(fake)
+        return fake
 
     # Private attributes make the queue seem full without filling it.
 
-    async def is_written(self, story: Story) -> None:
+    async def is_written(self, fake: FakeCluster) -> None:
         """Wait until everything is written."""
-        await until(lambda: self.appender.status.last_event == story.monitor.log.end - 1)
+        await until(lambda: self.appender.status.last_event == fake.monitor.log.end - 1)
 
-    async def lose_some(self, story: Story) -> None:
+    async def lose_some(self, fake: FakeCluster) -> None:
         """Continue while nothing can be recorded, and then while it can."""
         inbox = self.appender._queue
         room, inbox._max_bytes = inbox._max_bytes, 0
-        go_on(story, LOST_S)
+        go_on(fake, LOST_S)
         inbox._max_bytes = room
-        go_on(story, AFTER_S)
-        await self.is_written(story)
+        go_on(fake, AFTER_S)
+        await self.is_written(fake)
 
 
 @pytest.fixture
@@ -56,13 +56,13 @@ def recorded(tmp_path: Path) -> JournalWithGaps:
 
 @pytest.mark.slow
 async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
-    story = await recorded.begin()
-    await recorded.lose_some(story)
-    await story.monitor.close_recording()
+    fake = await recorded.begin()
+    await recorded.lose_some(fake)
+    await fake.monitor.close_recording()
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
         after = position_at(reader, reader.seq_at(gap.until_ns + NS)).projection
-    replay = await open_replay(recorded.path, story.monitor.config, gap.since_ns - NS)
+    replay = await open_replay(recorded.path, fake.monitor.config, gap.since_ns - NS)
     await replay.seek(gap.until_ns + NS)
     assert replay.log.end == after.log.end
     assert replay.state == after.state
@@ -70,18 +70,18 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     await replay.seek(gap.since_ns - NS)
     for at_ns in range(gap.since_ns, replay.last_ns + NS, NS):
         await replay.seek(at_ns)
-    assert replay.log.end == story.monitor.log.end
-    assert {name: one.traffic.messages for name, one in replay.state.observers.items()} == {
-        name: one.traffic.messages for name, one in story.monitor.state.observers.items()
+    assert replay.log.end == fake.monitor.log.end
+    assert {name: observer.traffic.messages for name, observer in replay.state.observers.items()} == {
+        name: observer.traffic.messages for name, observer in fake.monitor.state.observers.items()
     }
     await replay.close()
 
 
 async def test_no_checkpoint_is_written_while_observations_are_lost(recorded: JournalWithGaps) -> None:
-    story = await recorded.begin()
+    fake = await recorded.begin()
     appender = recorded.appender
     appender._writer_thread.needs_checkpoint = True
     appender._queue._max_bytes = 0
-    go_on(story, 2)
+    go_on(fake, 2)
     assert not appender.wants_checkpoint
-    await story.monitor.close_recording()
+    await fake.monitor.close_recording()

@@ -22,12 +22,12 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.core.cluster.scene import keep
 from tests.core.journal.life import without_pending
+from tests.support.fold_driver import keep
 from tests.support.monitors import MonitorLog, demo_client, demo_config, recording_to
 
 FAULTS = 8
-STORY = ("leader_change", "leader_lost", "state_change", "peer_change", "node_unreachable")
+EXPECTED_TYPES = ("leader_change", "leader_lost", "state_change", "peer_change", "node_unreachable")
 
 
 def random_fault(rng: random.Random) -> dict[str, object]:
@@ -95,7 +95,7 @@ async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, mon
         check_what_is_read(reader, recording)
         check_instants(reader, states)
     await check_seeks(tmp_path / "demo.journal", recording, states)
-    missing = [kind for kind in STORY if not any(event.type == kind for event in events)]
+    missing = [kind for kind in EXPECTED_TYPES if not any(event.type == kind for event in events)]
     assert missing == []
 
 
@@ -132,7 +132,7 @@ async def check_seeks(path: Path, recording: MonitorLog, states: list[ClusterSta
         for _seek in range(15):
             at_ns = rng.randrange(replay.first_ns, replay.last_ns + 1)
             await replay.seek(at_ns)
-            then = max(n for n, one in enumerate(recording.observations) if n == 0 or one.received_ns <= at_ns)
+            then = max(n for n, item in enumerate(recording.observations) if n == 0 or item.received_ns <= at_ns)
             assert without_pending(replay.state) == without_pending(states[then])
         await replay.seek(rng.randrange(replay.first_ns, replay.last_ns))
         await replay.seek(replay.last_ns)

@@ -24,7 +24,6 @@ from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.recordings.state_at import position_at, state_then
-from tests.core.journal.checks import check_whole
 from tests.core.journal.life import (
     ABOUT,
     BEGIN_NS,
@@ -36,7 +35,8 @@ from tests.core.journal.life import (
     record,
     state_after,
 )
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.journal_checks import check_whole
 
 FIRST_LIFE: Final = list(life(1, 200))
 SECOND_LIFE: Final = list(life(2, 150, FIRST_LIFE[-1].received_ns + 30 * NS))
@@ -208,7 +208,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     assert manifest.observations == len(left.observations)
     assert [gap.reason for gap in manifest.gaps] == 2 * ["let go"]
     for gap in manifest.gaps:
-        assert not [one for one in left.observations if gap.since_ns < one.received_ns < gap.until_ns]
+        assert not [item for item in left.observations if gap.since_ns < item.received_ns < gap.until_ns]
     assert list(kept_in(target).events) == list(left.events)
     with JournalReader(path) as source, JournalReader(target) as reader:
         assert [seq for seq, _ in reader.observations()] == [seq for seq, _ in source.observations()]
@@ -306,7 +306,7 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
         save(gateways[number % 2], part, CREATOR, since_ns=since_ns, until_ns=since_ns + 30 * NS)
     joined = tmp_path / "joined.helios"
     concatenate(parts[::-1], joined, CREATOR)
-    assert kept_in(joined).observations == [one for part in parts for one in kept_in(part).observations]
+    assert kept_in(joined).observations == [observation for part in parts for observation in kept_in(part).observations]
     for number, part in enumerate(parts):
         at_ns = BEGIN_NS + (number * 30 + 15) * NS
         with JournalReader(joined) as whole, JournalReader(part) as source:
@@ -319,7 +319,7 @@ def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Pat
     save(journal, tmp_path / "b.helios", CREATOR, since_ns=FIRST_LIFE[100].received_ns)
     manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", CREATOR)
     parts = [kept_in(tmp_path / name) for name in ("a.helios", "b.helios")]
-    assert kept_in(tmp_path / "c.helios").observations == [one for part in parts for one in part.observations]
+    assert kept_in(tmp_path / "c.helios").observations == [item for part in parts for item in part.observations]
     hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
     assert hole in manifest.gaps
     with JournalReader(tmp_path / "b.helios") as part, JournalReader(tmp_path / "c.helios") as joined:

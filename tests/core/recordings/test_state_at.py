@@ -13,7 +13,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.state_at import EmptyError, position_at, restore_checkpoint, state_at
 from tests.core.journal.life import without_pending
-from tests.qt.recordings import begin, elect, go_on
+from tests.support.recordings import begin, elect, go_on
 
 
 @pytest.fixture
@@ -22,12 +22,12 @@ async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pat
     monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 10)
     path, states = tmp_path / "a.journal", list[ClusterState]()
     for start_s in (1_700_000_000, 1_700_000_500):
-        story = await begin(path, start_s)
-        story.monitor.listen(lambda _seen, _events, one=story: states.append(one.monitor.state))  # type: ignore[misc]
-        story.go_live()
-        go_on(story, 30)
-        elect(story)
-        await story.monitor.close_recording()
+        fake = await begin(path, start_s)
+        fake.monitor.listen(lambda _seen, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
+        fake.go_live()
+        go_on(fake, 30)
+        elect(fake)
+        await fake.monitor.close_recording()
     return path, states
 
 

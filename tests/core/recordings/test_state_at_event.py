@@ -9,15 +9,15 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.state_at import EmptyError, read_related_events, state_then
-from tests.qt.recordings import events_of, journal
-from tests.qt.scene import NS, START_S
+from tests.support.fakes import NS, START_S
+from tests.support.recordings import events_of, journal
 
 
 @pytest.fixture
 async def recorded(tmp_path: Path) -> Path:
     """Record two runs; in the second one node1 fails, and node2 is elected."""
-    story = await journal(tmp_path / "a.journal")
-    await story.monitor.close_recording()
+    fake = await journal(tmp_path / "a.journal")
+    await fake.monitor.close_recording()
     return tmp_path / "a.journal"
 
 

@@ -18,7 +18,7 @@ from helios_desktop.core.recordings.time_arguments import (
     parse_span,
     resolve,
 )
-from tests.systems import sets_time_zone
+from tests.support.systems import sets_time_zone
 
 
 def at(text: str) -> int:

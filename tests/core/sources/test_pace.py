@@ -15,8 +15,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.pace import MAX_LEVEL, Pace, Throttle
 from helios_desktop.core.system.tasks import in_background
-from tests.etcd.live.fake_member import FakeMember
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.fake_member import FakeMember
+from tests.support.etcd.polled import PolledCluster
 from tests.support.waiting import until
 
 

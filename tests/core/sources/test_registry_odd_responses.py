@@ -38,8 +38,8 @@ from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
 from helios_gateway.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen
 from tests.core.journal.life import without_completed
-from tests.etcd.live.captures import START_NS
-from tests.examples import examples
+from tests.support.etcd.captures import START_NS
+from tests.support.examples import examples
 
 _DEEP: Final = "deep JSON"
 ODD_VALUES: Final[tuple[Any, ...]] = (
@@ -200,7 +200,7 @@ async def test_reader_accepts_any_text(source: str) -> None:
     usual, _members = await observe([USUAL])
     for value in ODD_VALUES:
         hashes = ({"hash": value}, {"hash": 1, "compact_revision": value}, {"hash": 1, "header": {"revision": value}})
-        for body in (value, *({"response": one, "revision": int("header" not in one)} for one in hashes)):
+        for body in (value, *({"response": item, "revision": int("header" not in item)} for item in hashes)):
             check([*usual, rest(source, json.dumps(body).strip('"'))])
 
 
@@ -231,10 +231,10 @@ HELIOS: Final = [list(seen(capture))[:20] for capture in CAPTURES]
 @given(st.sampled_from(HELIOS), st.data())
 def test_odd_frames_of_helios_raise_no_exception(capture: list[Observation], data: st.DataObject) -> None:
     check(
-        Observation(one.observer, one.epoch, one.received_ns, one.kind, data.draw(odd(one.text)))
-        if one.kind is Kind.FRAME
-        else one
-        for one in capture
+        Observation(item.observer, item.epoch, item.received_ns, item.kind, data.draw(odd(item.text)))
+        if item.kind is Kind.FRAME
+        else item
+        for item in capture
     )
 
 
@@ -243,5 +243,5 @@ def test_gateway_with_a_wrong_clock_and_a_huge_uptime_survives_a_checkpoint() ->
     status = {"type": "status", "data": {"node_id": "n1", "state": "Leader", "term": 1, "peers": []}}
     pong = {"type": "pong", "timestamp": "9999-01-01T00:00:00Z"}
     ping = Observation("n1", 1, START_NS, Kind.SENT, '{"type":"ping"}')
-    frames = (Observation("n1", 1, START_NS + 1, Kind.FRAME, json.dumps(one)) for one in (status, uptime, pong))
+    frames = (Observation("n1", 1, START_NS + 1, Kind.FRAME, json.dumps(item)) for item in (status, uptime, pong))
     assert (check([ping, *frames]).observers["n1"].traffic.clock_offset_ns or 0) > 2**64

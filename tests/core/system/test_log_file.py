@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.system import log_file
 from helios_desktop.core.system.log_file import logging_to
-from tests.systems import assert_mode
+from tests.support.systems import assert_mode
 
 LOG = logging.getLogger("helios_desktop.test")
 TOKEN = "0123456789abcdef0123456789abcdef"

@@ -8,7 +8,7 @@ import pytest
 
 from helios_desktop.core.system import process
 from helios_desktop.core.system.process import exit_signals, restore_library_path
-from tests.systems import posix_processes
+from tests.support.systems import posix_processes
 
 
 @posix_processes

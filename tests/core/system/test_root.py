@@ -24,7 +24,7 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.config.checks import check_exposure
 from helios_gateway.config.reading import ConfigError, read_config
-from tests.systems import posix_files
+from tests.support.systems import posix_files
 
 USER: Final = 65534
 as_root = pytest.mark.skipif(not root.is_root(), reason="only root can create files of another user")

@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.system.log_file import log_path
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
-from tests.systems import STATE_HOME
+from tests.support.systems import STATE_HOME
 
 
 def fail() -> None:

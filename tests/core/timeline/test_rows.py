@@ -23,29 +23,31 @@ from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timel
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.core.cluster.incidents.test_description_demo import Demo
-from tests.core.cluster.scene import THREE, Scene, three_live
 from tests.core.journal.life import record
-from tests.core.timeline.timelines import followed, journal_of, recorded, rows_of
-from tests.etcd.logs.real_logs import whole_history
+from tests.support.etcd.real_logs import whole_history
+from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.timelines import followed, journal_of, recorded, rows_of
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 
-def said(timeline: Timeline, *kinds: RowKind) -> list[str]:
+def row_texts(timeline: Timeline, *kinds: RowKind) -> list[str]:
     rows = rows_of(timeline, Query(frozenset(kinds)))
     return [f"{row.text} {row.duration}".strip().replace("\xa0", " ") for row in rows]
 
 
-def calm(scene: Scene, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> Scene:
+def calm(
+    driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()
+) -> FoldDriver:
     for _period in range(seconds // 5):
-        scene.beat(leader, term, scene.now_ns // NS, but=but)
-        scene.wait(5)
-    return scene
+        driver.beat(leader, term, driver.now_ns // NS, but=but)
+        driver.wait(5)
+    return driver
 
 
 @pytest.mark.slow
 def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -> None:
     with recorded(read_recording(RECORDINGS / "etcd-5.json.xz").observations, tmp_path / "a") as timeline:
-        assert said(timeline) == [
+        assert row_texts(timeline) == [
             "Recording started. n1 was leader, term 2.",
             "n2 was stopped. 31 s",
             "n2 was partitioned. 36 s",
@@ -100,10 +102,10 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     from_memory = rows_of(followed(observations, every=10), Query(ALL_KINDS))
     assert [(row.key, row.kind) for row in from_memory] == [(row.key, row.kind) for row in from_file]
     # The journal's index must not hide a word that only the sentence has.
-    scene = Scene()
+    driver = FoldDriver()
     for observation in observations:
-        scene.see(observation)
-    for event in (event for event in scene.events if event.type not in CONTEXT_TYPES):
+        driver.see(observation)
+    for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
         stored = set(tokens(" ".join(map(str, stored_row(0, 0, event)[3:9]))))
         assert all(event.type in types_worded_with([word]) for word in set(tokens(event_row(0, event).text)) - stored)
 
@@ -117,8 +119,8 @@ def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
         "The membership changed (m4 promoted).",
         "m4 was removed from the cluster.",
     ]
-    assert said(timeline, RowKind.MEMBERSHIP) == changes
-    assert not [text for text in said(timeline, RowKind.OTHER) if "membership" in text]
+    assert row_texts(timeline, RowKind.MEMBERSHIP) == changes
+    assert not [text for text in row_texts(timeline, RowKind.OTHER) if "membership" in text]
 
 
 @pytest.mark.slow
@@ -138,12 +140,12 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
 
 
 def test_different_errors_stay_and_only_neighbours_are_folded() -> None:
-    scene = three_live()
+    driver = three_live()
     for place, text in enumerate(("no space left", "", "", "timeout", "timeout", "", "try again")):
-        scene.wait(1)
+        driver.wait(1)
         data = {"error": text} if text else {"index": 100 + place}
-        scene.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
-    rows = followed(scene.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
+        driver.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
+    rows = followed(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
     assert [(row.text, len(folded)) for row, folded in fold(rows, UTC)] == [
         ("node1 reported an error: try again", 1),
         ("node3 took a snapshot at index 105", 1),
@@ -165,39 +167,39 @@ def test_days_have_headings_and_are_never_folded_together() -> None:
 
 @pytest.mark.parametrize("is_pushed", [True, False])
 def test_election_is_one_row(*, is_pushed: bool) -> None:
-    scene = calm(three_live(), 10)
+    driver = calm(three_live(), 10)
     if is_pushed:
-        scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
-    timeline = followed(calm(scene, 10, "node2", 2).observations)
-    assert said(timeline, RowKind.ELECTIONS) == ["node2 became leader, term 2"]
-    assert said(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
+        driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
+    timeline = followed(calm(driver, 10, "node2", 2).observations)
+    assert row_texts(timeline, RowKind.ELECTIONS) == ["node2 became leader, term 2"]
+    assert row_texts(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
 
 
 @pytest.mark.parametrize("away_s", [3, 40])
 def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
-    scene = calm(three_live(), 10)
-    scene.beat(commit=scene.now_ns // NS)
+    driver = calm(three_live(), 10)
+    driver.beat(commit=driver.now_ns // NS)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    scene.wait(away_s)
-    away = followed(scene.observations).newest(Query(), 1)
-    scene.live(*THREE)
-    calm(scene, 10)
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(away_s)
+    away = followed(driver.observations).newest(Query(), 1)
+    driver.live(*THREE)
+    calm(driver, 10)
     row = f"Helios Desktop lost its connection to node1, node2 and node3 (server closed) {away_s} s"
-    with recorded(scene.observations, tmp_path / "a") as timeline:
-        assert said(timeline)[1:] == said(followed(scene.observations))[1:] == [row]
+    with recorded(driver.observations, tmp_path / "a") as timeline:
+        assert row_texts(timeline)[1:] == row_texts(followed(driver.observations))[1:] == [row]
     assert [(row.is_lasting, row.duration_ns) for row in away] == [(True, away_s * NS)]
 
 
 def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
-    first, second = calm(three_live(), 10), Scene()
+    first, second = calm(three_live(), 10), FoldDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     record(tmp_path / "a", first.observations, calm(second, 10).observations)
     with JournalReader(tmp_path / "a") as reader:
         timeline = read_timeline(reader)
         timeline.update(notes=[new_note("switch\nreplaced", 0, first.now_ns + NS)])
-        assert said(timeline)[1:] == [
+        assert row_texts(timeline)[1:] == [
             "No data. Nothing was recorded: Helios Desktop was not running. 1 min",
             "switch replaced",
             "node1 was leader, term 1",
@@ -206,7 +208,7 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
 
 
 def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(tmp_path: Path) -> None:
-    first, second = calm(three_live(), 10), Scene()
+    first, second = calm(three_live(), 10), FoldDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     observations = calm(second, 10).observations
@@ -220,15 +222,15 @@ def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(
         timeline.update(feed.take(live.log, live.state, second.now_ns))
         record(tmp_path / "a", observations)
         timeline.update(feed.take(live.log, live.state, second.now_ns))
-        assert said(timeline) == said(read_timeline(reader))
-        assert "No data. Nothing was recorded: Helios Desktop was not running. 1 min" in said(timeline)
+        assert row_texts(timeline) == row_texts(read_timeline(reader))
+        assert "No data. Nothing was recorded: Helios Desktop was not running. 1 min" in row_texts(timeline)
 
 
 def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
-    scene = three_live()
+    driver = three_live()
     for number in range(3):
-        calm(scene, 30).frame("node1", "error", {"error": f"number {number}"})
-    with journal_of(scene.observations, tmp_path / "a") as reader:
+        calm(driver, 30).frame("node1", "error", {"error": f"number {number}"})
+    with journal_of(driver.observations, tmp_path / "a") as reader:
         timeline = read_timeline(reader)
         before, end = timeline.counts(EventFilter()), reader.chunks()[3].end_event
         with closing(sqlite3.connect(tmp_path / "a")) as connection, connection:
@@ -240,10 +242,10 @@ def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
 
 
 def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
-    scene = calm(three_live(), 30)
-    scene.frame("node1", "error", {"error": "full"})
+    driver = calm(three_live(), 30)
+    driver.frame("node1", "error", {"error": "full"})
     chosen = EventFilter(text="node1")
-    with journal_of(scene.observations, tmp_path / "a") as reader:
+    with journal_of(driver.observations, tmp_path / "a") as reader:
         timeline, allowed, counts = Timeline(reader), 0, None
         while counts is None:
             allowed += 3

@@ -17,10 +17,10 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
-from tests.core.cluster.guide import GATEWAY, Guide
-from tests.core.timeline.timelines import followed, journal_of, rows_of
-from tests.examples import examples
-from tests.guide_server import EXAMPLES
+from tests.support.examples import examples
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_server import EXAMPLES
+from tests.support.timelines import followed, journal_of, rows_of
 
 PERIODIC = ("status", "latency", "uptime", "custom_metrics")
 NOTABLE = ("error", "snapshot", "Leader", "Candidate", "Follower", "added", "removed", "novelty")
@@ -38,13 +38,13 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
 
 def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
     """Return the observations, and the word that only each message has that is not periodic."""
-    scene, words = Guide(), []
+    driver, words = Guide(), []
     for place, (name, pause_s) in enumerate(stream):
-        scene.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")
+        driver.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")
         words += [f"mark{place}x"] if name in NOTABLE else []
-        scene.wait(pause_s)
-    scene.tick()
-    return scene.observations, words
+        driver.wait(pause_s)
+    driver.tick()
+    return driver.observations, words
 
 
 @contextmanager
@@ -82,12 +82,12 @@ def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, f
     [("Follower", {"state": "Follower", "term": 100}), ("added", {"peers": ["node2", "node3", "node4"]})],
 )
 def test_message_is_kept_and_found_although_a_status_showed_its_change_first(name: str, status: dict[str, Any]) -> None:
-    scene = Guide()
-    scene.data |= status
-    scene.run(5)
-    scene.frame(GATEWAY, *message(name, 0), mark="mark0x")
-    sent = scene.observations[-1]
-    with timelines(scene.observations) as (from_memory, from_file, _both):
+    driver = Guide()
+    driver.data |= status
+    driver.run(5)
+    driver.frame(GATEWAY, *message(name, 0), mark="mark0x")
+    sent = driver.observations[-1]
+    with timelines(driver.observations) as (from_memory, from_file, _both):
         for timeline in (from_memory, from_file):
             found = timeline.with_events(Query(filter=EventFilter(text="mark0x")))
             assert [event.observation for _row, event in found if event] == [sent]

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
-from tests.examples import IS_FUZZING
+from tests.support.examples import IS_FUZZING
 
 _TOKEN_S = 600.0
 _QUICK = {
@@ -113,8 +113,8 @@ def running(errors: Path, **environment: str) -> Iterator[GatewayProcess]:
             process.communicate()
 
 
-def _port_in(said: IO[str], errors: Path) -> int:
-    for line in said:
+def _port_in(output: IO[str], errors: Path) -> int:
+    for line in output:
         if " at http://127.0.0.1:" in line:
             return int(line.rpartition(":")[2])
     raise AssertionError(f"it did not start: {errors.read_text()}")

@@ -26,9 +26,9 @@ from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.observed_cluster import ObservedCluster
-from tests.e2e.etcd.cluster import Cluster
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
-from tests.programs import needs, skip_unless_ci
+from tests.support.etcd.cluster import Cluster
+from tests.support.programs import needs, skip_unless_ci
 from tests.support.waiting import until
 
 __all__ = ["create_cluster", "etcd_version"]

@@ -21,8 +21,8 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.session import EtcdSession
 from helios_desktop.plugins import register_plugins
-from tests.e2e.etcd.cluster import Cluster, EtcdError, EtcdMember
 from tests.e2e.etcd.network import DROPPED
+from tests.support.etcd.cluster import Cluster, EtcdError, EtcdMember
 
 FOLDER: Final = Path(__file__).parents[2] / "fixtures/etcd"
 
@@ -60,9 +60,9 @@ class Capture:
     def _now_ns(self) -> int:
         return time.monotonic_ns() - self._start_ns
 
-    def _add(self, one: Observation) -> None:
-        line = {"t": round(one.received_ns / NS, 3), "observer": one.observer, "epoch": one.epoch}
-        self._lines.append(line | {"source": one.source, "text": one.text})
+    def _add(self, item: Observation) -> None:
+        line = {"t": round(item.received_ns / NS, 3), "observer": item.observer, "epoch": item.epoch}
+        self._lines.append(line | {"source": item.source, "text": item.text})
 
     async def _keep_writing(self, member: EtcdMember) -> None:
         async with asyncio.TaskGroup() as group:

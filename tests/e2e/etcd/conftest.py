@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.etcd.cluster import ETCD, Certificates, Cluster, create_certificates
-from tests.programs import missing, skip_unless_ci
+from tests.support.etcd.cluster import ETCD, Certificates, Cluster, create_certificates
+from tests.support.programs import missing, skip_unless_ci
 
 
 @pytest.fixture(scope="session")

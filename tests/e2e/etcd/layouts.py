@@ -24,8 +24,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from helios_desktop.api import Cluster, Health, connect
-from tests.e2e.etcd.cluster import ETCD
-from tests.programs import find_server
+from tests.support.etcd.cluster import ETCD
+from tests.support.programs import find_server
 from tests.support.waiting import until
 
 ETCDCTL: Final = find_server("etcd", "etcdctl")
@@ -203,7 +203,7 @@ def _write_certificates(layout: Layout) -> None:
 
 
 def _for_servers_only(model: x509.Certificate, authority: trustme.CA) -> x509.Certificate:
-    kept = [one for one in model.extensions if not isinstance(one.value, x509.ExtendedKeyUsage)]
+    kept = [extension for extension in model.extensions if not isinstance(extension.value, x509.ExtendedKeyUsage)]
     times = model.not_valid_before_utc.replace(tzinfo=None), model.not_valid_after_utc.replace(tzinfo=None)
     builder = x509.CertificateBuilder(model.issuer, model.subject, model.public_key(), 1, *times, kept)
     builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
@@ -216,7 +216,7 @@ def _addresses(number: int) -> dict[str, str]:
 
 def _start(layout: Layout, number: int) -> subprocess.Popen[bytes]:
     subprocess.run(["ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo"], check=True)
-    peers = ",".join(f"n{one}=http://10.0.0.{one}:2380" for one in range(1, layout.size + 1))
+    peers = ",".join(f"n{number}=http://10.0.0.{number}:2380" for number in range(1, layout.size + 1))
     options = [
         *(f"--name=n{number}", f"--data-dir=/run/layout/n{number}", f"--log-outputs=/run/layout/n{number}.log"),
         *("--listen-peer-urls=http://{ip}:2380", "--initial-advertise-peer-urls=http://{ip}:2380"),
@@ -249,7 +249,7 @@ def _enable_users(layout: Layout) -> None:
 
 def _measured(cluster: Cluster) -> list[str]:
     observers = cluster._monitor.state.observers.values()
-    return sorted({one.node or "" for one in observers if one.report.measurements})
+    return sorted({observer.node or "" for observer in observers if observer.report.measurements})
 
 
 def _is_shown(layout: Layout, cluster: Cluster) -> bool:

@@ -9,7 +9,7 @@ from typing import Final
 
 from aiohttp import ClientError, ClientSession, TCPConnector, hdrs, web
 
-from tests.e2e.etcd.cluster import Certificates, EtcdMember, free_port
+from tests.support.etcd.cluster import Certificates, EtcdMember, free_port
 
 _MAX_AGE_S: Final = 0.2
 """Less than the jitter that a monitor allows for when it counts the heartbeats of links."""

@@ -10,9 +10,9 @@ import pytest
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.incidents.builders import steps_for
-from tests.e2e.etcd.cluster import ETCD, Cluster
 from tests.e2e.etcd.test_problems import monitored, reporting
+from tests.support.etcd.cluster import ETCD, Cluster
+from tests.support.incidents import steps_for
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server

@@ -28,9 +28,9 @@ from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.addresses import etcd_endpoints
 from helios_desktop.etcd.live import MEMBERS as SOURCE
-from tests.e2e.etcd.cluster import ETCD, free_port
+from tests.support.etcd.cluster import ETCD, free_port
+from tests.support.trust import pem_file
 from tests.support.waiting import until
-from tests.trust import pem_file
 
 pytestmark = pytest.mark.real_server
 
@@ -46,7 +46,7 @@ def without_key_usage(authority: trustme.CA) -> trustme.Blob:
     """Return the certificate of a root as `openssl req -x509` makes it."""
     old = x509.load_pem_x509_certificate(authority.cert_pem.bytes())
     key = serialization.load_pem_private_key(authority.private_key_pem.bytes(), None)
-    kept = [one for one in old.extensions if not isinstance(one.value, x509.KeyUsage)]
+    kept = [extension for extension in old.extensions if not isinstance(extension.value, x509.KeyUsage)]
     times = (old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None))
     builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *times, kept)
     return trustme.Blob(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))  # type: ignore[arg-type]
@@ -205,7 +205,7 @@ async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) 
     phase, cause, message = await first_change(options)
     assert (phase, cause) == (Phase.BACKOFF, Cause.TLS)
     results = await checked(options)
-    assert [one.step for one in results.values() if one.outcome is Outcome.FAILED] == [step]
+    assert [result.step for result in results.values() if result.outcome is Outcome.FAILED] == [step]
     for text in (message, f"{results[step].text} {results[step].advice}"):
         assert re.search(pattern, text), text
         assert not re.search("Helios|gateway|WebSocket", text)

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.members import MemberFinder
-from tests.e2e.etcd.cluster import ETCD, Cluster, free_port
+from tests.support.etcd.cluster import ETCD, Cluster, free_port
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
@@ -46,7 +46,7 @@ async def through(front: tuple[str, ...], cluster: Cluster) -> AsyncIterator[tup
             await until(lambda: is_open(port))
             async with in_background(monitor.run(), "monitor"):
                 await until(
-                    lambda: len({one.node for one in monitor.state.observers.values() if one.report.status}) == 3
+                    lambda: len({item.node for item in monitor.state.observers.values() if item.report.status}) == 3
                 )
                 yield monitor, process
         finally:
@@ -60,7 +60,11 @@ async def test_members_that_can_be_reached_are_watched_without_the_front(
         await until(lambda: monitor.state.health.level is Health.HEALTHY)
         front.kill()
         killed_ns = monitor.now_ns()
-        await until(lambda: all(one.report.reported_ns > killed_ns + 10**9 for one in monitor.state.observers.values()))
+        await until(
+            lambda: all(
+                observer.report.reported_ns > killed_ns + 10**9 for observer in monitor.state.observers.values()
+            )
+        )
 
 
 @pytest.mark.parametrize("front", [BALANCER, PROXY], ids=["balancer", "proxy"])
@@ -76,9 +80,11 @@ async def test_members_that_only_the_front_reaches_are_watched_through_it(
             await until(lambda: monitor.state.health.leader not in {None, leader.name})
             await until(lambda: monitor.state.health.members[leader.name].reachability is not Reachability.REACHABLE)
             process.kill()
-            await until(lambda: all(one.connection.phase is Phase.BACKOFF for one in monitor.state.observers.values()))
+            await until(
+                lambda: all(observer.connection.phase is Phase.BACKOFF for observer in monitor.state.observers.values())
+            )
             # That would be evidence that the members have stopped.
-            assert all(one.connection.cause is not Cause.REFUSED for one in monitor.state.observers.values())
+            assert all(observer.connection.cause is not Cause.REFUSED for observer in monitor.state.observers.values())
 
 
 async def test_cluster_whose_list_the_proxy_hides_is_not_called_healthy(create_cluster: Callable[..., Cluster]) -> None:

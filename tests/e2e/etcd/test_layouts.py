@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from tests.e2e.etcd.layouts import ETCDCTL, LAYOUTS, UNSHARE, Layout, run
-from tests.examples import IS_FUZZING
-from tests.programs import missing, needs, skip_unless_ci
+from tests.support.examples import IS_FUZZING
+from tests.support.programs import missing, needs, skip_unless_ci
 
 pytestmark = pytest.mark.real_server
 
@@ -23,7 +23,9 @@ def _can_build(etcd_version: str) -> None:
 @pytest.mark.fuzz
 @needs("ip", "unshare")
 @pytest.mark.usefixtures("_can_build")
-@pytest.mark.parametrize("layout", [one for one in LAYOUTS if one.is_quick or IS_FUZZING], ids=lambda one: one.name)
+@pytest.mark.parametrize(
+    "layout", [layout for layout in LAYOUTS if layout.is_quick or IS_FUZZING], ids=lambda item: item.name
+)
 def test_local_cluster_is_found(layout: Layout) -> None:
     done = run(layout)
     assert done.returncode == 0, done.stdout + done.stderr

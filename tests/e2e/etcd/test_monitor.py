@@ -19,10 +19,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
-from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
-from tests.programs import missing, skip_unless_ci
+from tests.support.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember
+from tests.support.programs import missing, skip_unless_ci
 from tests.support.waiting import until
 from tests.tools.truth.actual import UNKNOWN
 from tests.tools.truth.run import statements as all_statements
@@ -44,7 +44,7 @@ class Watch:
         self._ticks_s = [monitor.now_ns() / NS - BOUND_TICKS]
         self.not_logged: set[str] = set()
         """The questions whose answer no member knows."""
-        self._said: list[tuple[float, float, Mapping[str, Hashable]]] = []
+        self._stated: list[tuple[float, float, Mapping[str, Hashable]]] = []
         """Since when the statements may have been right, when they were made, and the statements by question."""
         monitor.listen(self._on_observation)
 
@@ -52,7 +52,7 @@ class Watch:
         now_s = self._monitor.now_ns() / NS
         if observation.kind is Kind.TICK:
             self._ticks_s.append(now_s)
-        self._said.append((self._ticks_s[-BOUND_TICKS:][0], now_s, self.statements()))
+        self._stated.append((self._ticks_s[-BOUND_TICKS:][0], now_s, self.statements()))
 
     @property
     def commit_index(self) -> int:
@@ -71,18 +71,18 @@ class Watch:
 
     def statements(self) -> dict[str, Hashable]:
         """Return what the monitor says at present, by question."""
-        said = all_statements(assess(self._monitor.state))
-        return {question: answer for question, answer in said.items() if question.partition(" ")[0] in QUESTIONS}
+        stated = all_statements(assess(self._monitor.state))
+        return {question: answer for question, answer in stated.items() if question.partition(" ")[0] in QUESTIONS}
 
     async def until_right(self, *unknown: str) -> None:
         """Wait until the answers to all questions are right. Those to `unknown` ones may be missing."""
 
         def is_right() -> bool:
-            truth, said = self._cluster.read_truth()[-1], self.statements()
-            members = [question for question in said if question.startswith("reachability")]
+            truth, stated = self._cluster.read_truth()[-1], self.statements()
+            members = [question for question in stated if question.startswith("reachability")]
             return len(members) == len(self._cluster.members) and all(
                 truth.is_right(question, answer) or (answer == UNKNOWN and question in unknown)
-                for question, answer in said.items()
+                for question, answer in stated.items()
             )
 
         await until(is_right)
@@ -90,11 +90,11 @@ class Watch:
     def false_statements(self) -> list[str]:
         """Return one line for each statement that was not true at any time within the bound."""
         truths = self._cluster.read_truth()
-        start_s = self._said[0][1]
+        start_s = self._stated[0][1]
         return [
             f"{at_s - start_s:.1f} s: {question} {answer}"
-            for since_s, at_s, said in self._said
-            for question, answer in said.items()
+            for since_s, at_s, stated in self._stated
+            for question, answer in stated.items()
             # The failure tolerance follows from a list of members that is up to five seconds old.
             if answer != UNKNOWN
             and question not in {"tolerance", *self.not_logged}

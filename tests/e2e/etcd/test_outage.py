@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import Shell, given_time
-from tests.e2e.etcd.cluster import Cluster, free_port
+from tests.support.etcd.cluster import Cluster, free_port
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -45,7 +45,7 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
                 process.terminate()
 
     def are_saved() -> bool:
-        return any(all(f":{one.port}" in path.read_text() for one in others) for path in shell.home.rglob("*.json"))
+        return any(all(f":{other.port}" in path.read_text() for other in others) for path in shell.home.rglob("*.json"))
 
     await shown("Healthy", then=are_saved)
     first.kill()

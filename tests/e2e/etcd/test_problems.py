@@ -25,7 +25,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.session import EtcdSession
-from tests.e2e.etcd.cluster import Certificates, Cluster
+from tests.support.etcd.cluster import Certificates, Cluster
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
@@ -64,7 +64,7 @@ def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:
 
 def reporting(monitor: Monitor) -> list[str]:
     """Return the addresses of the members that have sent a status."""
-    return [one.name for one in monitor.state.observers.values() if one.report.status is not None]
+    return [observer.name for observer in monitor.state.observers.values() if observer.report.status is not None]
 
 
 async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_disarmed(
@@ -80,7 +80,7 @@ async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_
         await until(lambda: monitor.state.health.headline == "Writes are refused (full database)")
         await cluster.free_quota()
         await until(lambda: ("no_space", True) in causes(incidents))
-        await until(lambda: all(one.cause in OF_BUSY_MACHINE for one in monitor.state.health.findings))
+        await until(lambda: all(finding.cause in OF_BUSY_MACHINE for finding in monitor.state.health.findings))
 
 
 async def test_member_that_was_added_and_not_started_counts_for_the_quorum(

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import aiohttp
 import pytest
 
-from tests.e2e.etcd.cluster import Cluster
 from tests.e2e.etcd.test_problems import monitored
+from tests.support.etcd.cluster import Cluster
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -38,7 +38,7 @@ async def test_monitor_reads_no_key_and_adds_nothing_to_the_log(create_cluster: 
     before = await counters(cluster)
     assert before["Put"] == before["etcd_mvcc_put_total"] == 1
     async with monitored(cluster) as (monitor, _incidents):
-        await until(lambda: any(one.report.measured for one in monitor.state.observers.values()))
+        await until(lambda: any(observer.report.measured for observer in monitor.state.observers.values()))
         assert set(await counters(cluster) - before) == {"Status", "MemberList"}
         await monitor.compare_data()
     assert set(await counters(cluster) - before) <= {"Status", "MemberList", "HashKV"}

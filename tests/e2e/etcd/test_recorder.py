@@ -17,9 +17,9 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.e2e.etcd.cluster import Cluster, EtcdMember, free_port
 from tests.e2e.etcd.laptop import PASSWORD, journal_at
-from tests.examples import IS_FUZZING
+from tests.support.etcd.cluster import Cluster, EtcdMember, free_port
+from tests.support.examples import IS_FUZZING
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -62,7 +62,7 @@ class Victim:
 
 def observations_of(journal: Path) -> list[Observation]:
     with JournalReader(journal) as reader:
-        return [one for _seq, one in reader.observations()]
+        return [item for _seq, item in reader.observations()]
 
 
 def is_complete(journal: Path, since_ns: int) -> bool:
@@ -70,7 +70,9 @@ def is_complete(journal: Path, since_ns: int) -> bool:
     try:
         with JournalReader(journal) as reader:
             is_fetched = all(gap.reason != NOT_FETCHED for gap in reader.gaps())
-            last_ns = max((one.received_ns for _seq, one in reader.observations() if one.kind is Kind.REST), default=0)
+            last_ns = max(
+                (item.received_ns for _seq, item in reader.observations() if item.kind is Kind.REST), default=0
+            )
             return is_fetched and last_ns > since_ns
     except FAILURES:
         return False  # it is being created
@@ -117,4 +119,4 @@ async def test_history_is_complete_after_any_process_was_killed(
     assert all(before.received_ns <= after.received_ns for before, after in pairwise(here))
     assert len(set(here)) == len(here)
     # The laptop can have the last second before a kill, which the gateway had not written yet.
-    assert set(there) - set(here) <= {one for one in there if one.received_ns > here[-1].received_ns}
+    assert set(there) - set(here) <= {item for item in there if item.received_ns > here[-1].received_ns}

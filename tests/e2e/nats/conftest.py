@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.nats.gateways import NatsServer
-from tests.programs import find_server, missing, skip_unless_ci
+from tests.support.programs import find_server, missing, skip_unless_ci
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from typing import Final
 
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
-from tests.e2e.etcd.cluster import free_port
-from tests.programs import find_server
+from tests.support.etcd.cluster import free_port
+from tests.support.programs import find_server
 
 NATS_SERVER: Final = find_server("nats", "nats-server")
 

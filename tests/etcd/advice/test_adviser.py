@@ -19,9 +19,9 @@ from helios_desktop.etcd.advice.commands import QUERIES
 from helios_desktop.etcd.distributions import DISTRIBUTIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.storage import space
-from tests.core.cluster.incidents.builders import steps_for
-from tests.core.cluster.polled import PolledCluster
-from tests.core.cluster.scene import three_live
+from tests.support.fold_driver import three_live
+from tests.support.incidents import steps_for
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize("cause", RULES)
@@ -235,7 +235,7 @@ def test_command_reads_the_log_of_the_distribution(name: str, log: str) -> None:
 
 def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
     commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
-    (command,) = (one for one in commands if "journalctl -t kernel" in one)
+    (command,) = (command for command in commands if "journalctl -t kernel" in command)
     assert command.startswith("ssh -t ")
     assert shlex.split(command)[-1].startswith("sudo journalctl -t kernel ")
 

@@ -11,7 +11,7 @@ from helios_desktop.core.sources.source import LocalAccess
 from helios_desktop.etcd.distributions import DISTRIBUTIONS, Distribution
 from helios_desktop.etcd.live import access
 from helios_desktop.etcd.live.access import local_access
-from tests.systems import posix_files
+from tests.support.systems import posix_files
 
 KOPS = "srv/kubernetes/kube-apiserver"
 KOPS_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
@@ -36,9 +36,13 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root folder of a machine called node2, on which no port is open."""
     moved = [
         Distribution(
-            one.name, f"{tmp_path}{one.ca_file}", f"{tmp_path}{one.cert_file}", f"{tmp_path}{one.key_file}", one.port
+            distribution.name,
+            f"{tmp_path}{distribution.ca_file}",
+            f"{tmp_path}{distribution.cert_file}",
+            f"{tmp_path}{distribution.key_file}",
+            distribution.port,
         )
-        for one in DISTRIBUTIONS
+        for distribution in DISTRIBUTIONS
     ]
     monkeypatch.setattr(access, "DISTRIBUTIONS", moved)
     monkeypatch.setattr(access, "_SOCKET_TABLES", (tmp_path / "tcp",))

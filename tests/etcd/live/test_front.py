@@ -10,7 +10,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.etcd.live.front import read_from
 from helios_desktop.etcd.live.responses import sender_of
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.etcd.live.fake_member import FakeMember, client_of
+from tests.support.etcd.fake_member import FakeMember, client_of
 
 
 class SlowLoginMember(FakeMember):

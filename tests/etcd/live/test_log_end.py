@@ -9,8 +9,8 @@ from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.etcd.live.log_end import LOG_END, LogEnd, log_end_of
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_desktop.etcd.rules import procedures
-from tests.etcd.live.polled import PolledCluster
-from tests.etcd.logs.said import ZERO_NS, fatal, ready, said, start, text_of
+from tests.support.etcd.log_lines import ZERO_NS, fatal, logged, ready, start, text_of
+from tests.support.etcd.polled import PolledCluster
 
 DAMAGED = (start(0, name="c"), fatal(1, "walpb: crc mismatch"))
 
@@ -33,7 +33,7 @@ def cluster() -> PolledCluster:
 
 def test_reason_replaces_the_guess_and_the_advice_has_a_backup_before_the_removal(cluster: PolledCluster) -> None:
     assert cluster.state.health.headline == "c cannot run because of a damaged WAL"
-    assert [one.cause for one in cluster.state.open_incidents] == ["damaged_wal"]
+    assert [incident.cause for incident in cluster.state.open_incidents] == ["damaged_wal"]
     links = [step.link for step in cluster_steps(cluster.state, str) if step.link]
     assert links == [procedures.BACK_UP, procedures.REPLACE_MEMBER]
 
@@ -58,7 +58,7 @@ def test_command_that_waits_for_its_first_status_gets_the_reason() -> None:
 def test_incident_follows_the_reason(cluster: PolledCluster) -> None:
     cluster.respond("c:1", LOG_END, end_of(start(0, name="c"), fatal(1, "member 3 has already been bootstrapped")))
     cluster.run(2)
-    assert [one.cause for one in cluster.state.open_incidents] == ["emptied_folder"]
+    assert [incident.cause for incident in cluster.state.open_incidents] == ["emptied_folder"]
 
 
 def test_reason_ends_with_a_status(cluster: PolledCluster) -> None:
@@ -84,12 +84,12 @@ def test_reason_is_shown_although_no_member_has_ever_responded() -> None:
 
 def test_member_that_has_waited_for_long_is_named_without_its_first_line() -> None:
     attributes = {"local-member-attributes": "{Name:c ClientURLs:[https://10.0.0.3:2379]}"}
-    waiting = said(7, "failed to publish local member to cluster through raft", attributes)
-    rejected = said(5, "prober detected unhealthy status", {"remote-peer-id": "1", "error": "cluster ID mismatch"})
+    waiting = logged(7, "failed to publish local member to cluster through raft", attributes)
+    rejected = logged(5, "prober detected unhealthy status", {"remote-peer-id": "1", "error": "cluster ID mismatch"})
     cluster = PolledCluster(0)
     cluster.fail("c:1", Cause.NO_RESPONSE)
     cluster.respond("c:1", LOG_END, end_of(rejected, waiting, name=""))
-    assert [(one.cause, one.nodes) for one in cluster.report("c:1").conditions] == [("wrong_cluster_id", ("c",))]
+    assert [(item.cause, item.nodes) for item in cluster.report("c:1").conditions] == [("wrong_cluster_id", ("c",))]
 
 
 def test_fatal_line_from_before_the_last_run_does_not_count() -> None:

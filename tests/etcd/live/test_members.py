@@ -7,7 +7,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.etcd.live.fake_member import FakeMember, status_of, watching
+from tests.support.etcd.fake_member import FakeMember, status_of, watching
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
@@ -69,7 +69,7 @@ async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_ne
         monitor = live_monitor(config)
 
         def phases() -> dict[str, Phase]:
-            return {one.name: one.connection.phase for one in monitor.state.observers.values() if one.node == "n2"}
+            return {item.name: item.connection.phase for item in monitor.state.observers.values() if item.node == "n2"}
 
         async with in_background(monitor.run(), "monitor"):
             await until(lambda: phases() == {"127.0.0.1:1": Phase.BACKOFF})

@@ -31,9 +31,9 @@ def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence
     limits = ("0.001", "0.002", "0.256", "+Inf")
     first, second = (
         read_metrics(
-            ID + "\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, one, strict=True))
+            ID + "\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, item, strict=True))
         )
-        for one in (before, after)
+        for item in (before, after)
     )
     return disk_writes(between(first, second))
 

@@ -23,8 +23,8 @@ from helios_desktop.etcd.live import node_log, past
 from helios_desktop.etcd.live.routes import direct
 from helios_desktop.etcd.logs.contents import contents_since
 from helios_desktop.etcd.logs.parse.parser import parse_log
-from tests.etcd.live.polled import PolledCluster
-from tests.etcd.logs.real_logs import real_lines, whole_history
+from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.real_logs import real_lines, whole_history
 
 CASE = "power-off-leader-slow-timeouts"
 """n2 is leader, and is powered off for a while."""
@@ -68,7 +68,9 @@ def stop_ns() -> tuple[int, int]:
 def test_incident_before_the_connection_is_over_and_has_the_live_names() -> None:
     cluster = cluster_after(logged(0, time.time_ns()))
     cluster.run(15)
-    assert [(one.cause, one.nodes, one.over_ns) for one in incidents(cluster)] == [("stopped", ("c",), stop_ns()[1])]
+    assert [(incident.cause, incident.nodes, incident.over_ns) for incident in incidents(cluster)] == [
+        ("stopped", ("c",), stop_ns()[1])
+    ]
     assert cluster.state.role_spans.keys() == cluster.state.members.keys() == {"a", "b", "c"}
     assert len(cluster.state.outages) == 1
     assert not cluster.state.has_hindsight
@@ -80,7 +82,7 @@ def test_incident_that_lasts_at_the_connection_continues() -> None:
     cluster.responding.remove("c:1")
     cluster.fail("c:1")
     cluster.run(15)
-    assert [(one.nodes, one.over_ns) for one in incidents(cluster)] == [(("c",), None)]
+    assert [(incident.nodes, incident.over_ns) for incident in incidents(cluster)] == [(("c",), None)]
     cluster.responding.append("c:1")
     cluster.connect("c:1")
     cluster.run(45)
@@ -116,7 +118,7 @@ async def test_log_of_a_member_that_is_down_is_read_without_secrets(
     config = await with_logged_past(config, 0, tasks, lambda done, _total: sizes.append(done))
     await tasks.close()
     assert config.past is not None
-    assert not any("hunter2" in one.text for one in config.past.observations)
+    assert not any("hunter2" in observation.text for observation in config.past.observations)
     assert sizes[-1] > sum(map(len, lines))
     assert "No log of 127.0.0.2 was found" in config.remarks[-1]
 

@@ -7,8 +7,8 @@ from helios_desktop.core.model.report import Alarm, Contact, Restart, Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.metrics import RECEIVED, SYNC_SECONDS, SYNCS, USED, Scrape
 from helios_desktop.etcd.live.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
-from tests.etcd.live.captures import START_NS
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.captures import START_NS
+from tests.support.etcd.polled import PolledCluster
 
 HEADER = {"member_id": "1", "cluster_id": "7"}
 
@@ -53,7 +53,7 @@ def test_measurement_has_the_counts_of_its_interval() -> None:
     assert (last.since_ns, last.at_ns, last.syncs, last.sync_ms, last.size_bytes) == (at(123), at(125), 4, 250, None)
     assert (last.links, last.links_since_ns) == (2, at(121))
     cluster.run(180)
-    trend = [(one.at_ns, one.used_bytes) for one in cluster.report("a:1").trend]
+    trend = [(item.at_ns, item.used_bytes) for item in cluster.report("a:1").trend]
     assert trend == [(at(second), 500) for second in (1, 61, *range(121, 302, 6))]
 
 

@@ -6,7 +6,7 @@ from helios_desktop.core.model.event import LeaderChange
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.report import Role
-from tests.etcd.live.captures import played, state_at
+from tests.support.etcd.captures import played, state_at
 
 
 def bodies_of(name: str) -> list[object]:

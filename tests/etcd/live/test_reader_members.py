@@ -4,8 +4,8 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
-from tests.core.cluster.polled import PolledCluster
-from tests.etcd.live.captures import state_at
+from tests.support.etcd.captures import state_at
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incident() -> None:
@@ -17,7 +17,7 @@ def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incid
     cluster.run(3)
     assert set(cluster.state.members) == {"a", "b", "c"}
     assert [event.type for event in cluster.events].count("peer_change") == 2
-    assert all(one.is_planned for one in cluster.incidents)
+    assert all(incident.is_planned for incident in cluster.incidents)
 
 
 def test_learner_alone_does_not_know_the_members() -> None:

@@ -24,7 +24,7 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import MAX_RESPONSE_BYTES
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import Scraper
-from tests.etcd.live.fake_member import FakeMember, Reply, session_with, status_of, watching
+from tests.support.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
 
 pytestmark = pytest.mark.usefixtures("short_periods")
 ROOT = Credentials("root", "secret")
@@ -49,7 +49,7 @@ async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
         await watched.more_statuses(1)
         member.members, member.statuses = {2: []}, [status_of(1, index=6)]
         await watched.more_statuses()
-    assert ["n3" in one.text for one in watched.observations if one.source == MEMBER_LIST] == [True, False]
+    assert ["n3" in item.text for item in watched.observations if item.source == MEMBER_LIST] == [True, False]
 
 
 @pytest.mark.slow
@@ -74,7 +74,7 @@ async def test_follower_is_rarely_asked_for_its_members_while_it_applies_only_wr
 async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
     async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as watched:
         await watched.more_statuses(12)
-    times_ns = [one.received_ns for one in watched.observations if one.source == STATUS]
+    times_ns = [observation.received_ns for observation in watched.observations if observation.source == STATUS]
     assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
     (observer,) = fold(ClusterState(), watched.observations[0])[0].observers.values()
     assert (observer.capabilities.status_period_ns, observer.capabilities.slowdown) == (2 * NS, 2)
@@ -87,7 +87,7 @@ async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -
         await watched.more_statuses()
         assert member.count(Call.DATA_HASH) == 0
         await watched.session.read_data_hash(7, 1)
-    assert any(one.source == DATA_HASH for one in watched.observations)
+    assert any(observation.source == DATA_HASH for observation in watched.observations)
     assert (Call.DATA_HASH, {"revision": "7"}) in member.calls
     assert member.count(Call.LOGIN) == 1
 

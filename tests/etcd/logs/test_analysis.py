@@ -17,7 +17,7 @@ from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.parser import parse_log
-from tests.etcd.logs.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
+from tests.support.etcd.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
 
 _ABOUT_RAFT: Final = {fault.partition(" ")[0] for truth in TRUTHS.values() for fault in truth.faults} | {"flapping"}
 
@@ -63,7 +63,7 @@ def _assert_nothing_false(case: str, history: LogHistory) -> None:
     assert {(step.term, names[step.leader]) for step in history.steps if step.leader} <= leaders
     for fault in _faults(history):
         members = {names[name] for name in fault.members}
-        causes = {one.cause for one in whole.faults if members <= set(one.members)}
+        causes = {fault.cause for fault in whole.faults if members <= set(fault.members)}
         is_vague = fault.is_probable or fault.cause in {"unreachable", "leader_change"}
         assert fault.cause in causes or (causes and is_vague) or not members, fault
     if not any(abs(member.offset_ns) > NS // 10 for member in whole.members):
@@ -71,7 +71,7 @@ def _assert_nothing_false(case: str, history: LogHistory) -> None:
             is_true = any(contains(outage.began_ns, began) for began, _ended in truth.outages)
             assert is_true or not outage.is_proved or outage.is_refused, outage
             if outage.is_proved and outage.ended_ns and not outage.is_refused:
-                ends_ns = (one.ended_ns or outage.ended_ns for one in whole.outages)
+                ends_ns = (item.ended_ns or outage.ended_ns for item in whole.outages)
                 assert any(low <= outage.ended_ns[1] and outage.ended_ns[0] <= high for low, high in ends_ns), outage
 
 
@@ -194,9 +194,12 @@ def _elections(count: int) -> list[LogFile]:
     lines: dict[str, list[LogLine]] = {member: [] for member in "abc"}
     for term in range(2, count + 2):
         old, new = "abc"[(term - 1) % 3], "abc"[term % 3]
-        said = [(new, f"{new} became pre-candidate at term {term - 1}"), (new, f"{new} became leader at term {term}")]
-        said += [(one, f"raft.node: {one} changed leader from {old} to {new} at term {term}") for one in "abc"]
-        for order, (member, text) in enumerate(said, 1):
+        messages = [
+            (new, f"{new} became pre-candidate at term {term - 1}"),
+            (new, f"{new} became leader at term {term}"),
+        ]
+        messages += [(item, f"raft.node: {item} changed leader from {old} to {new} at term {term}") for item in "abc"]
+        for order, (member, text) in enumerate(messages, 1):
             lines[member].append(LogLine(member, term, term * 6 * NS + order * 1000, "info", text))
     return [LogFile(name, "", tuple(own), ((12, count * 6 + 6),), len(own), 0) for name, own in lines.items()]
 
@@ -217,8 +220,10 @@ def test_no_order_of_lines_raises(seed: int) -> None:
         mixed = []
         for file in files:
             chosen = chance.sample(chance.choice([lines, file.lines]), chance.choice([0, 1, 5, 25]))
-            times = sorted(line.at_ns for line in chosen) if chance.random() < 0.8 else [one.at_ns for one in chosen]
-            moved = (LogLine("", 1, at, one.level, one.msg, one.fields) for one, at in zip(chosen, times, strict=True))
+            times = sorted(line.at_ns for line in chosen) if chance.random() < 0.8 else [item.at_ns for item in chosen]
+            moved = (
+                LogLine("", 1, at, item.level, item.msg, item.fields) for item, at in zip(chosen, times, strict=True)
+            )
             mixed.append(LogFile(file.name, "", tuple(moved), chance.choice([(), file.seconds]), len(chosen), 0))
         for history in read_history(mixed):
             names = {member.name for member in history.members}

@@ -1,4 +1,4 @@
-"""What the story of an incident takes from real log files."""
+"""What the description of an incident takes from real log files."""
 
 import re
 from datetime import UTC
@@ -11,17 +11,17 @@ from helios_desktop.core.cluster.incidents.description import IncidentDescriptio
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.etcd.logs.contents import read_contents
-from tests.etcd.logs.real_logs import real_lines
+from tests.support.etcd.real_logs import real_lines
 
 
-def stories(folder: Path, prefix: str = "") -> list[IncidentDescription]:
+def descriptions(folder: Path, prefix: str = "") -> list[IncidentDescription]:
     for name, lines in real_lines("stops").items():
         (folder / name).write_bytes(b"".join(prefix.format(name).encode() + line for line in lines))
     state, found = ClusterState(), dict[tuple[str, int], Incident]()
     for observation in read_contents(sorted(folder.iterdir()), lambda *_progress: None).observations:
         state, events = fold(state, observation)
         found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
-    return [describe_incident(one, state, UTC) for one in found.values()]
+    return [describe_incident(item, state, UTC) for item in found.values()]
 
 
 @pytest.mark.parametrize(
@@ -35,12 +35,12 @@ def stories(folder: Path, prefix: str = "") -> list[IncidentDescription]:
     ],
 )
 def test_advice_reads_the_log_only_where_its_lines_show_it_to_be(tmp_path: Path, prefix: str, logs: set[str]) -> None:
-    commands = " ".join(step.command for story in stories(tmp_path, prefix) for step in story.steps)
+    commands = " ".join(step.command for description in descriptions(tmp_path, prefix) for step in description.steps)
     assert set(re.findall(r"-u \S+|/var/log/pods", commands)) == logs
 
 
 def test_member_ids_in_a_quoted_line_have_their_names(tmp_path: Path) -> None:
-    quotes = " ".join(line.quote for story in stories(tmp_path) for line in story.evidence)
+    quotes = " ".join(line.quote for description in descriptions(tmp_path) for line in description.evidence)
     assert re.search(r"\b[0-9a-f]{15,16} \[\w+\]", quotes)
     assert not re.search(r"(?:member|peer)-id=[0-9a-f]{15,16} (?!\[)", quotes)
 
@@ -51,5 +51,5 @@ def test_remarks_neither_repeat_nor_contradict_each_other(tmp_path: Path) -> Non
         (tmp_path / own).write_text(
             "".join(f"2026-01-01 00:00:00.000000 I | etcdserver: {text}\n" for text in messages)
         )
-    said = " ".join(read_contents([tmp_path], lambda _done, _total: None).remarks)
-    assert [said.count(text) for text in ("old text format", "Left out", "There is no log")] == [1, 1, 0]
+    message = " ".join(read_contents([tmp_path], lambda _done, _total: None).remarks)
+    assert [message.count(text) for text in ("old text format", "Left out", "There is no log")] == [1, 1, 0]

@@ -15,8 +15,8 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage, LogHistory
 from helios_desktop.etcd.logs.timeline.identities import merge_spans
 from helios_desktop.etcd.logs.timeline.members import NEVER
-from tests.etcd.logs.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
-from tests.etcd.logs.said import fatal, ready, said, seconds, start, text_of
+from tests.support.etcd.log_lines import fatal, logged, ready, seconds, start, text_of
+from tests.support.etcd.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
 
 Files = Mapping[str, Sequence[bytes]]
 
@@ -164,10 +164,10 @@ def test_missing_lines_prove_nothing_false(case: str, damage: str) -> None:
 
 
 @pytest.mark.parametrize("names", [("0.log", "1.log"), ("0.log", "0.log")])
-@pytest.mark.parametrize("end", [said(9, "received signal; shutting down"), fatal(9, "no space left on device")])
+@pytest.mark.parametrize("end", [logged(9, "received signal; shutting down"), fatal(9, "no space left on device")])
 def test_member_that_writes_lines_is_running(names: tuple[str, str], end: tuple[float, str]) -> None:
-    elected = said(1, "raft.node: a1 elected leader a1 at term 2", level="info")
-    later = said(15 * 86_400, "compact tree index", {"local-member-id": "a1"}, "info")
+    elected = logged(1, "raft.node: a1 elected leader a1 at term 2", level="info")
+    later = logged(15 * 86_400, "compact tree index", {"local-member-id": "a1"}, "info")
     files = {names[0]: [text_of([start(0), elected, ready(2), end]).encode()]}
     files.setdefault(names[1], []).append(text_of([later]).encode())
     (history,) = histories_of(files)

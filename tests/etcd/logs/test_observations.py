@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_desktop.etcd.logs.parse.line import LogLine
-from tests.etcd.logs.real_logs import whole_history
+from tests.support.etcd.real_logs import whole_history
 
 DAY_S: Final = 86_400
 NAMES: Final = ("a", "b", "c")
@@ -70,11 +70,11 @@ def folded(past: LogHistory, until: float = 30 * DAY_S) -> tuple[ClusterState, l
 
 
 def incidents(past: LogHistory) -> list[Incident]:
-    return list({one.body.key: one.body for one in folded(past)[1] if isinstance(one.body, Incident)}.values())
+    return list({item.body.key: item.body for item in folded(past)[1] if isinstance(item.body, Incident)}.values())
 
 
 def summaries(past: LogHistory) -> list[str]:
-    return [plain_numbers(one.summary("")) for one in incidents(past)]
+    return [plain_numbers(incident.summary("")) for incident in incidents(past)]
 
 
 KILLED: Final = history(
@@ -97,7 +97,7 @@ def test_member_that_only_voted_is_not_called_a_candidate() -> None:
 def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -> None:
     state, events = folded(history())
     assert len(list(observations_of(history()))) < 20
-    assert [one.type for one in events] == ["leader_change"]
+    assert [event.type for event in events] == ["leader_change"]
     assert (state.now_ns, state.gaps, state.blind_spans[1:]) == (at(30 * DAY_S), (), ())
     health = assess(folded(history(), 10)[0], at(9 * DAY_S))
     assert health.text == "No fault logged. a is leader. The logs do not show whether writes work."
@@ -126,21 +126,21 @@ def test_member_is_unknown_outside_its_log() -> None:
     a, b, c = history().members
     members = (a, replace(b, covered=((at(0), at(50)),)), replace(c, covered=()))
     state, events = folded(replace(history(), members=members, steps=tuple(led(0, "a", 2, "ab"))))
-    assert [one.reachability.value for one in state.health.members.values()] == ["reachable", "unknown", "unknown"]
+    assert [item.reachability.value for item in state.health.members.values()] == ["reachable", "unknown", "unknown"]
     assert "There is no log of b and c for this time." in state.health.detail
-    assert [one.type for one in events] == ["leader_change"]
+    assert [event.type for event in events] == ["leader_change"]
 
 
 def test_time_without_any_log_has_no_known_leader() -> None:
-    members = tuple(replace(one, covered=((at(0), at(50)), (at(90), at(99)))) for one in history().members)
+    members = tuple(replace(member, covered=((at(0), at(50)), (at(90), at(99)))) for member in history().members)
     past = replace(history(led(90, "a", 2)), members=members)
     assert (folded(past, 60)[0].health.leader, folded(past)[0].health.leader) == (None, "a")
-    assert [(one.since_ns, one.until_ns) for one in folded(past)[0].blind_spans] == [(at(50), at(90))]
+    assert [(span.since_ns, span.until_ns) for span in folded(past)[0].blind_spans] == [(at(50), at(90))]
 
 
 def test_leader_that_missed_an_election_does_not_lead_when_the_other_logs_end() -> None:
     a, *others = history().members
-    members = (a, *(replace(one, covered=((at(0), at(50)),)) for one in others))
+    members = (a, *(replace(other, covered=((at(0), at(50)),)) for other in others))
     assert folded(replace(history(led(10, "b", 3, "bc")), members=members))[0].health.leader is None
 
 
@@ -151,13 +151,17 @@ def test_two_losses_are_one_incident_and_keep_their_times() -> None:
         "there was no leader for 15.0 to 15.5 s: b was stopped for 20 s, then c was stopped for 34 s",
     ]
     assert folded(past, 110)[0].health.writes is Writes.STOPPED
-    assert [one.votes for one in incidents(past)] == [Votes(1, 3, 2)]
+    assert [incident.votes for incident in incidents(past)] == [Votes(1, 3, 2)]
 
 
 def test_summary_and_description_have_the_same_duration() -> None:
     past = history(faults=[fault("stopped", "b", 100.4, 169.3)])
-    story = describe_incident(incidents(past)[0], folded(past)[0], UTC)
-    assert summaries(past) == [plain_numbers(f"{story.title} {story.duration}")] == ["b was stopped for 1 min 9 s"]
+    description = describe_incident(incidents(past)[0], folded(past)[0], UTC)
+    assert (
+        summaries(past)
+        == [plain_numbers(f"{description.title} {description.duration}")]
+        == ["b was stopped for 1 min 9 s"]
+    )
 
 
 def test_election_during_an_alarm_keeps_its_own_outage() -> None:
@@ -194,7 +198,7 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
     past = history(KILLED.steps[3:], [fault(cause, "a", 100, 130)] * bool(cause), [outage(96, 101.5, is_proved=False)])
     state, events = folded(past)
     texts = [*map(summary, events), folded(past, 97)[0].health.text, folded(past, 110)[0].health.text]
-    texts += (describe_incident(one, state, UTC).text.partition("What to do")[0] for one in incidents(past))
+    texts += (describe_incident(incident, state, UTC).text.partition("What to do")[0] for incident in incidents(past))
     assert not re.findall(r"(?i).*(?:that respond|monitor|connection|poll|from here).*", "\n".join(texts))
 
 

@@ -4,12 +4,12 @@ import pytest
 
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.etcd.live.metrics import FIELDS
-from tests.core.cluster.polled import QUOTA, PolledCluster
+from tests.support.polled_cluster import QUOTA, PolledCluster
 
 
 def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
     cluster = PolledCluster(2, calm_s=0)
-    cluster.change("b", size=QUOTA // 4, syncs=6, measured={one.field: 1 for one in FIELDS.values()})
+    cluster.change("b", size=QUOTA // 4, syncs=6, measured={field.field: 1 for field in FIELDS.values()})
     cluster.run(6)
     found = {
         key.name: series.values.tolist()
@@ -30,5 +30,5 @@ def test_round_trips_of_the_leader_form_a_line_that_ends_when_the_link_is_cut() 
     cluster.change("c", cut="a")
     cluster.run(60)
     found = {key.name: series for key, series in cluster.series.items() if key.kind == "round_trip"}
-    assert {name: one.values.tolist() for name, one in found.items()} == {"b": [0.25] * 4, "c": [0.25] * 2}
+    assert {name: item.values.tolist() for name, item in found.items()} == {"b": [0.25] * 4, "c": [0.25] * 2}
     assert not len(found["b"].breaks_s)

@@ -16,7 +16,7 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.sources.net.endpoint import Question
-from tests.programs import ROOT_RIGHTS, missing, skip_unless_ci
+from tests.support.programs import ROOT_RIGHTS, missing, skip_unless_ci
 
 PASSWORD: Final = "it's $ecret \\n"
 """Of the user `admin`, and the passphrase of the key `locked`."""

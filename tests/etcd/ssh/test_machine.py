@@ -67,11 +67,11 @@ async def test_passphrase_and_sudo_password_are_asked_once_for_all_nodes_and_rec
         await machines[1].close()
         await become_root(machines[1])
         assert not processes(
-            lambda one: any(PASSWORD.encode() in (one / name).read_bytes() for name in ("cmdline", "environ"))
+            lambda item: any(PASSWORD.encode() in (item / name).read_bytes() for name in ("cmdline", "environ"))
         )
     secret = [question.text for question in user.questions if question.is_secret]
     assert ["passphrase" in text for text in secret] == [True, True, False, False]
-    assert [(one.host, "fingerprint" in one.text) for one in user.questions if not one.is_secret] == [("cp2", True)]
+    assert [(item.host, "fingerprint" in item.text) for item in user.questions if not item.is_secret] == [("cp2", True)]
     assert all("cp2 will get your sudo password" in asked.text for asked in user.questions if not asked.is_secret)
     assert sum(len(node.log("incorrect password")) for node in nodes) == 1
 
@@ -116,8 +116,8 @@ async def test_cancelled_password_causes_no_failed_login_and_is_not_asked_again(
     node, user = laptop.add_node("cp1"), User([None, PASSWORD])
     laptop.add_node("cp2")
     async with machines_of(user.ask, "Prod", "Prod>cp2") as (machine, peer):
-        for one in (machine, machine, peer):
-            assert "Reconnect" in await message_of(one, Cause.SSH_CANCELLED)
+        for item in (machine, machine, peer):
+            assert "Reconnect" in await message_of(item, Cause.SSH_CANCELLED)
         await until(lambda: not node.processes())
         assert (len(user.questions), node.log("Failed")) == (1, [])
         machine.retry_now()
@@ -237,7 +237,7 @@ async def test_kill_leaves_nothing_on_either_side_and_no_failed_login(laptop: La
     await program.stdout.readline()
 
     def local() -> dict[int, str]:
-        return processes(lambda one: f"PATH={laptop.folder}:".encode() in (one / "environ").read_bytes())
+        return processes(lambda item: f"PATH={laptop.folder}:".encode() in (item / "environ").read_bytes())
 
     def remains() -> list[object]:
         return [*(node.processes() for node in nodes), local(), folder.is_dir()]

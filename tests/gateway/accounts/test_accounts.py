@@ -37,7 +37,7 @@ from helios_gateway.accounts.accounts import (
     check_username,
     is_valid_password,
 )
-from tests.systems import posix_files, removes_open_file
+from tests.support.systems import posix_files, removes_open_file
 
 CHEAP = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 SECRET = "correct horse"

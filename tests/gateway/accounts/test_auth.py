@@ -334,11 +334,11 @@ async def test_expired_signing_keys_are_removed(clock: SecondsClock) -> None:
 
 
 async def test_logout_revokes_only_its_session(auth: AuthService) -> None:
-    one, other = await log_in(auth), await log_in(auth)
-    auth.log_out(sid_of(one))
-    assert auth.check(one.token) is None
-    assert refreshed(auth, one) is None
-    assert auth.session_state(sid_of(one)) is SessionState.REVOKED
+    first, other = await log_in(auth), await log_in(auth)
+    auth.log_out(sid_of(first))
+    assert auth.check(first.token) is None
+    assert refreshed(auth, first) is None
+    assert auth.session_state(sid_of(first)) is SessionState.REVOKED
     assert auth.check(other.token) is not None
 
 

@@ -17,8 +17,8 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import Served, serving
-from tests.systems import removes_open_file
+from tests.support.gateway import Served, serving
+from tests.support.systems import removes_open_file
 
 SECRET = "correct horse"
 REVOKED = (4403, "token revoked")

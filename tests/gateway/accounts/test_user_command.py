@@ -13,7 +13,7 @@ from argon2 import PasswordHasher
 from helios_gateway import cli
 from helios_gateway.accounts.account_database import AccountDatabase, default_path
 from helios_gateway.accounts.accounts import Passwords
-from tests.systems import DATA_HOME, posix_processes
+from tests.support.systems import DATA_HOME, posix_processes
 
 SECRET = "correct horse"
 CHEAP = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))

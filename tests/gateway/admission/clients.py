@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 
 from tests.e2e.attacks.wire import UPGRADE
-from tests.gateway.served import Served
+from tests.support.gateway import Served
 
 SELDOM_PER_S = 1e-6
 """A rate so low that no bucket leaks during a test."""

@@ -29,8 +29,8 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.systems import NO_SUCH_FILE, posix_files
 from tests.support.waiting import until
-from tests.systems import NO_SUCH_FILE, posix_files
 
 
 class Authority:
@@ -130,8 +130,8 @@ async def test_unfinished_tls_handshakes_count_against_the_address_limit(
         again = [await silent(port, "127.0.0.7") for _ in range(8)]
         reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=authority.trust)
         assert gateway.metrics.refused["connections"] == 12
-        for _reader, one in [*silence, *again, (reader, writer)]:
-            one.close()
+        for _reader, item in [*silence, *again, (reader, writer)]:
+            item.close()
     assert "which is the maximum" in caplog.text
 
 

@@ -16,7 +16,7 @@ from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
-from tests.gateway.served import SLOW, serving
+from tests.support.gateway import SLOW, serving
 
 
 async def test_wrong_passwords_cause_a_wait_with_retry_after(caplog: pytest.LogCaptureFixture) -> None:

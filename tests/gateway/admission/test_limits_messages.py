@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import SLOW, Served, serving
+from tests.support.gateway import SLOW, Served, serving
 from tests.support.waiting import until
 
 

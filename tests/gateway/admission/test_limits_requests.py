@@ -17,7 +17,7 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.gateway.served import SLOW, Served, serving
+from tests.support.gateway import SLOW, Served, serving
 from tests.support.waiting import until
 
 

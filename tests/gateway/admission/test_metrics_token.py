@@ -8,7 +8,7 @@ import pytest
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.config.schema import AccessSettings, Config
 from tests.gateway.test_service import Running, running
-from tests.systems import NO_SUCH_FILE, posix_files
+from tests.support.systems import NO_SUCH_FILE, posix_files
 
 TOKEN, NEXT_TOKEN = "a" * 32, "b" * 32
 
@@ -26,20 +26,20 @@ async def status(service: Running, token: str, path: str = "/metrics") -> int:
 
 async def test_token_opens_only_the_metrics_and_is_replaced_by_a_reload(tmp_path: Path) -> None:
     file = tmp_path / "token"
-    async with running() as one:
-        one.result.append(Config(access=AccessSettings(metrics_token_file=write(file, TOKEN))))
-        one.service.reload()
-        assert [await status(one, token) for token in (TOKEN, "", TOKEN[1:], "ä" * 32)] == [200, 401, 401, 401]
-        assert await status(one, TOKEN, "/admin/cluster/status") == 401
+    async with running() as item:
+        item.result.append(Config(access=AccessSettings(metrics_token_file=write(file, TOKEN))))
+        item.service.reload()
+        assert [await status(item, token) for token in (TOKEN, "", TOKEN[1:], "ä" * 32)] == [200, 401, 401, 401]
+        assert await status(item, TOKEN, "/admin/cluster/status") == 401
         with pytest.raises(aiohttp.WSServerHandshakeError, match="401"):
-            await one.http.ws_connect(f"{one.url}/ws/cluster?token={TOKEN}")
-        assert TOKEN not in repr(one.gateway.access.rules)
+            await item.http.ws_connect(f"{item.url}/ws/cluster?token={TOKEN}")
+        assert TOKEN not in repr(item.gateway.access.rules)
         write(file, NEXT_TOKEN)
-        one.service.reload()
-        assert [await status(one, token) for token in (TOKEN, NEXT_TOKEN)] == [401, 200]
+        item.service.reload()
+        assert [await status(item, token) for token in (TOKEN, NEXT_TOKEN)] == [401, 200]
         write(file, "")
-        one.service.reload()
-        assert [await status(one, token) for token in ("", NEXT_TOKEN)] == [401, 200]
+        item.service.reload()
+        assert [await status(item, token) for token in ("", NEXT_TOKEN)] == [401, 200]
 
 
 def test_token_can_be_a_credential_of_systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

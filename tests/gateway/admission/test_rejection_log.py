@@ -9,7 +9,7 @@ from helios_gateway.admission.limits import Limits, MessageLimits
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
-from tests.gateway.served import Served
+from tests.support.gateway import Served
 
 
 def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCaptureFixture) -> None:

@@ -24,7 +24,7 @@ from helios_gateway.config.reading import (
 )
 from helios_gateway.config.schema import Config, KeyPath
 from helios_gateway.service import check_files
-from tests.systems import posix_files
+from tests.support.systems import posix_files
 
 KEYS = settings_of(Config)
 
@@ -195,8 +195,8 @@ def test_valid_hosts_and_origins_are_accepted(file: Path) -> None:
 )
 def test_invalid_host_or_origin_is_rejected_with_a_suggestion(file: Path, key: str, result: str, right: str) -> None:
     kind = {"hosts": "host name", "origins": "origin"}[key]
-    said = refusal(file, f'[server]\nallowed_{key} = ["{result}"]\n')
-    assert said == f"FILE, line 2: [server] allowed_{key}: “{result}” is not a valid {kind}{right}"
+    message = refusal(file, f'[server]\nallowed_{key} = ["{result}"]\n')
+    assert message == f"FILE, line 2: [server] allowed_{key}: “{result}” is not a valid {kind}{right}"
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ from helios_desktop.core.sources.helios.subscription import (
 from helios_gateway.http.asyncapi import CLOSE_CODES, asyncapi_document, server_object
 from helios_gateway.http.openapi import openapi_document
 from helios_gateway.websocket import frames
-from tests.core.model.documented import SERVER_MESSAGE_TYPES
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 
 ASYNCAPI: Final = {**asyncapi_document("1.0.0"), "servers": server_object("127.0.0.1:8080", is_secure=False)}
 REQUESTS: Final = ("ping", "subscribe", "unsubscribe")

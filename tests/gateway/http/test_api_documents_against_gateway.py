@@ -24,8 +24,8 @@ from helios_gateway.http.page import PAGE_FILES
 from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.core.model.documented import SERVER_MESSAGE_TYPES
-from tests.gateway.served import Served, serving
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
+from tests.support.gateway import Served, serving
 from tests.support.waiting import until
 
 Message = dict[str, Any]
@@ -258,10 +258,10 @@ def _places(part: Any) -> Iterator[tuple[Any, Any]]:
         yield from _places(value)
 
 
-def _is_alike(one: Any, other: Any) -> bool:
+def _is_alike(first: Any, other: Any) -> bool:
     """Return whether both have the same JSON type. Integers and floats count as one type."""
     kinds = [
         bool if isinstance(value, bool) else float if isinstance(value, int | float) else type(value)
-        for value in (one, other)
+        for value in (first, other)
     ]
     return kinds[0] is kinds[1]

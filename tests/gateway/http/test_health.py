@@ -12,7 +12,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_gateway.http.health import STALL_TIMEOUT_S
-from tests.gateway.served import Served, serving
+from tests.support.gateway import Served, serving
 from tests.support.waiting import until
 
 OPENMETRICS = "application/openmetrics-text; version=1.0.0"

@@ -16,7 +16,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.overview import WatchedSimulation
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
-from tests.gateway.http.browser import Page, browsing
+from tests.support.browser import Page, browsing
 
 pytestmark = pytest.mark.real_server
 

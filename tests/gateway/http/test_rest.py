@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.admission.limits import Limits
-from tests.gateway.served import Served, serving
+from tests.support.gateway import Served, serving
 from tests.support.waiting import until
 
 PLAIN = "text/plain; charset=utf-8"

@@ -40,8 +40,8 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.alerts.test_channels import Chat
 from tests.gateway.test_service import Manager
+from tests.support.systems import CONFIG_HOME, DATA_HOME
 from tests.support.waiting import until
-from tests.systems import CONFIG_HOME, DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")
 NOWHERE = ClusterConfig("billing", (parse_address("http://127.0.0.1:1"),), ADMIN)

@@ -60,11 +60,11 @@ from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.core.journal.checks import check_whole
+from tests.support.journal_checks import check_whole
 from tests.support.monitors import live_monitor, monitoring
+from tests.support.systems import DATA_HOME
 from tests.support.tokens import forgeries
 from tests.support.waiting import until
-from tests.systems import DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")
 
@@ -255,7 +255,7 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
             assert monitor.state.health.leader == leader
             assert len(monitor.state.observers) == 3, "the connections are those of the gateway"
             await observed.nodes.apply(Stop(leader))
-            await until(lambda: any(one.node == leader for one in monitor.state.open_incidents))
+            await until(lambda: any(incident.node == leader for incident in monitor.state.open_incidents))
             assert monitor.state.health.leader != leader
 
 
@@ -277,7 +277,7 @@ async def test_desktop_app_is_asked_to_update_by_a_later_gateway(
     monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION + 1}")
     async with observed.serving(), watching(observed.url) as monitor:
         await until(
-            lambda: any(one.connection.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values())
+            lambda: any(item.connection.cause is Cause.UPDATE_NEEDED for item in monitor.state.observers.values())
         )
         (observer,) = monitor.state.observers.values()
         assert f"update this client to Helios Desktop {program_version()}" in observer.connection.detail
@@ -292,8 +292,8 @@ async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observ
             monitor = await stack.enter_async_context(watching(observed.url))
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
-        await until(lambda: all("refused" in one.connection.detail for one in monitor.state.observers.values()))
-        assert not any(one.is_lost for one in monitor.state.health.members.values()), (
+        await until(lambda: all("refused" in item.connection.detail for item in monitor.state.observers.values()))
+        assert not any(member.is_lost for member in monitor.state.health.members.values()), (
             "only the gateway refuses connections"
         )
         assert not monitor.state.open_incidents, "nothing shows that a member is lost"
@@ -401,9 +401,9 @@ async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp
     assert not part.exists()
     (journal,) = observed.journals.glob("*.journal")
     with JournalReader(out) as fetched, JournalReader(journal) as recorded:
-        observations = [one for _seq, one in fetched.observations()]
+        observations = [item for _seq, item in fetched.observations()]
         assert observations
-        assert observations == [one for _seq, one in recorded.observations()][: len(observations)]
+        assert observations == [item for _seq, item in recorded.observations()][: len(observations)]
 
 
 async def test_download_signs_in_again_if_its_token_has_ended(observed: Observed, tmp_path: Path) -> None:
@@ -568,8 +568,8 @@ async def test_desktop_app_downloads_missing_history(
             await work()
     (recorded,) = observed.journals.glob("*.journal")
     with JournalReader(recorded) as reader, JournalReader(journal) as fetched:
-        observations = [one for _seq, one in fetched.observations()]
-        assert observations == [one for _seq, one in reader.observations()][: len(observations)]
+        observations = [item for _seq, item in fetched.observations()]
+        assert observations == [item for _seq, item in reader.observations()][: len(observations)]
         events = types_of(fetched)
         assert events == types_of(reader)[: len(events)]
         ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]

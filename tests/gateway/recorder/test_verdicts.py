@@ -19,8 +19,8 @@ from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
 from helios_gateway.recorder.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.verdicts import DESCRIPTIONS, verdict_metrics
-from tests.core.cluster.incidents.builders import incident_of
-from tests.programs import find_server, missing, skip_unless_ci
+from tests.support.incidents import incident_of
+from tests.support.programs import find_server, missing, skip_unless_ci
 
 ROOT: Final = Path(__file__).parents[3]
 SHIPPED: Final = ROOT / "packaging" / "prometheus"
@@ -48,8 +48,10 @@ def samples(readiness: ClusterReadiness) -> list[Any]:
 
 def values(readiness: ClusterReadiness) -> dict[str, float]:
     return {
-        " ".join([one.name, *(value for label, value in sorted(one.labels.items()) if label != "cluster")]): one.value
-        for one in samples(readiness)
+        " ".join(
+            [sample.name, *(value for label, value in sorted(sample.labels.items()) if label != "cluster")]
+        ): sample.value
+        for sample in samples(readiness)
     }
 
 
@@ -140,8 +142,8 @@ def test_rules_and_dashboard_use_only_series_that_exist() -> None:
         for name, matchers in selectors:
             labels = grouped | set(re.findall(r"(\w+)[=!]", matchers))
             equal = set(re.findall(r'(\w+)="(.*?)"', matchers))
-            series = [one.labels for one in exported if one.name == name]
-            assert any(labels <= one.keys() and equal <= one.items() for one in series), query
+            series = [item.labels for item in exported if item.name == name]
+            assert any(labels <= item.keys() and equal <= item.items() for item in series), query
 
 
 def test_all_verdicts_are_documented() -> None:

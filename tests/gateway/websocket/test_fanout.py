@@ -169,20 +169,20 @@ def test_clients_get_subscribed_messages_in_order_and_the_count_of_dropped_ones(
     steps: list[tuple[str, Any, Any]],
 ) -> None:
     async def run() -> None:
-        story = FanoutMachine()
+        machine = FanoutMachine()
         for step in steps:
-            await story.take(*step)
-        story.crowd.channel.flush()
-        story._see_cut()
-        numbers = {mark: number for mark, (_, number) in story.published.items()}
-        for reader in itertools.chain(story.gone, story.readers):
-            reader.check(story.crowd, numbers)
+            await machine.take(*step)
+        machine.crowd.channel.flush()
+        machine._see_cut()
+        numbers = {mark: number for mark, (_, number) in machine.published.items()}
+        for reader in itertools.chain(machine.gone, machine.readers):
+            reader.check(machine.crowd, numbers)
         # A client that reads in the end knows the number of dropped messages.
-        for reader in story.readers:
+        for reader in machine.readers:
             reader.transport.read(1 << 30)
-        story.crowd.channel.check_slow_clients()
-        for reader in story.readers:
-            assert story.crowd.channel.dropped_count(reader.client) == 0
-            reader.check(story.crowd, numbers)
+        machine.crowd.channel.check_slow_clients()
+        for reader in machine.readers:
+            assert machine.crowd.channel.dropped_count(reader.client) == 0
+            reader.check(machine.crowd, numbers)
 
     asyncio.run(run())

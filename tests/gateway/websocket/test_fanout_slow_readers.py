@@ -13,7 +13,7 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import Served, serving
+from tests.support.gateway import Served, serving
 from tests.support.waiting import until
 
 LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unsent_bytes=50_000)

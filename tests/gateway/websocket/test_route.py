@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
-from tests.gateway.served import SLOW, Served, serving
+from tests.support.gateway import SLOW, Served, serving
 from tests.support.waiting import until
 
 GUIDE_DATA = {

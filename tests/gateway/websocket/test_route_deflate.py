@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.backend import NodeEvent
 from tests.gateway.raw_socket import RawSocket
-from tests.gateway.served import Served, serving
+from tests.support.gateway import Served, serving
 
 OFFER = "permessage-deflate"
 AGREED = "permessage-deflate; server_no_context_takeover; client_no_context_takeover; server_max_window_bits=12"

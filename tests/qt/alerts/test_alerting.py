@@ -21,7 +21,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
 from tests.support.waiting import until
 
 STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
@@ -35,7 +35,7 @@ def _serve() -> AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]:
     raise AssertionError("no demo is served here")
 
 
-class World:
+class AlertsDriver:
     """Clusters whose messages the test sends, with their alerts."""
 
     def __init__(self, folder: Path) -> None:
@@ -49,72 +49,72 @@ class World:
         """Let the user have set this."""
         self.settings.read = (Settings(alerts=alerts), ())
 
-    def open(self, story: Story) -> OpenCluster:
+    def open(self, fake: FakeCluster) -> OpenCluster:
         """Open one that somebody else watches."""
-        opened = OpenCluster(story.monitor.config)
-        opened.monitor = story.monitor
+        opened = OpenCluster(fake.monitor.config)
+        opened.monitor = fake.monitor
         self.fleet.add(opened)
         return opened
 
     @property
     def kinds(self) -> list[tuple[str, bool]]:
         """The notifications: kind, and whether the alert was resolved."""
-        return [(one.alert.kind, one.alert.until_ns is not None) for one in self.notified]
+        return [(item.alert.kind, item.alert.until_ns is not None) for item in self.notified]
 
 
 @pytest.fixture
-def world(qapp: QApplication, tmp_path: Path) -> Iterator[World]:
-    made = World(tmp_path)
+def driver(qapp: QApplication, tmp_path: Path) -> Iterator[AlertsDriver]:
+    made = AlertsDriver(tmp_path)
     yield made
     made.alerting.stop()
 
 
-def wait(seconds: int, *stories: Story) -> None:
+def wait(seconds: int, *fakes: FakeCluster) -> None:
     """Let time pass for these clusters. All nodes that are not stopped send their status."""
     for _ in range(seconds):
-        for story in stories:
-            story.now_s += 1
-            story.tick()
+        for fake in fakes:
+            fake.now_s += 1
+            fake.tick()
 
 
-def lose_leader(story: Story) -> None:
-    story.frame("node1", "error", STOPPED)
+def lose_leader(fake: FakeCluster) -> None:
+    fake.frame("node1", "error", STOPPED)
 
 
-def recover(story: Story) -> None:
+def recover(fake: FakeCluster) -> None:
     """Make node2 leader, with node1 as a follower, and let all report for long enough that the incident is over."""
-    story.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
+    fake.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
     for second in range(1, 40):
         for node in ("node1", "node2", "node3"):
-            story.status(node, leader="node2", term=5, commit=104_221 + second)
-        wait(1, story)
+            fake.status(node, leader="node2", term=5, commit=104_221 + second)
+        wait(1, fake)
 
 
-def test_cluster_in_the_background_raises_an_alert_with_its_event(world: World, live: Story) -> None:
-    other = Story(name="Staging")
+def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: AlertsDriver, live: FakeCluster) -> None:
+    other = FakeCluster(name="Staging")
     other.go_live()
-    world.open(live)
-    staging = world.open(other)
+    driver.open(live)
+    staging = driver.open(other)
     lose_leader(other)
     wait(5, live, other)
-    assert world.kinds == [("incident", False)]
-    (alert,) = world.notified
+    assert driver.kinds == [("incident", False)]
+    (alert,) = driver.notified
     assert alert.opened is staging
     assert alert.event is not None
     assert other.monitor.log[alert.event].type == "incident"
     recover(other)
-    assert world.kinds[1:] == [("incident", True)]
+    assert driver.kinds[1:] == [("incident", True)]
 
 
-def test_alert_is_open_until_it_is_resolved_and_seen(world: World, live: Story) -> None:
-    opened = world.open(live)
+def test_alert_is_open_until_it_is_resolved_and_seen(driver: AlertsDriver, live: FakeCluster) -> None:
+    opened = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    assert [(alert.is_new, alert.is_open) for alert in world.alerting.all] == [(True, True)]
-    world.alerting.mark_seen(opened)
-    assert [(alert.is_new, alert.is_open) for alert in world.alerting.all] == [(False, True)]
+    assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(True, True)]
+    driver.alerting.mark_seen(opened)
+    assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(False, True)]
     recover(live)
-    assert [alert.is_open for alert in world.alerting.all] == [False]
+    assert [alert.is_open for alert in driver.alerting.all] == [False]
 
 
 @pytest.mark.parametrize(("last_active_s", "duration"), [(99, "1\xa0min 40\xa0s"), (11, "up to 1\xa0min 40\xa0s")])
@@ -123,31 +123,31 @@ def test_duration_of_a_resolved_alert_is_a_bound_if_its_end_was_missed(last_acti
     assert notification_title(alert, "prod") == f"Resolved: prod: Connection lost ({duration})"
 
 
-def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(world: World, live: Story) -> None:
-    opened = world.open(live)
+def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDriver, live: FakeCluster) -> None:
+    opened = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    reopened = Story(start_s=live.now_s + 1)
+    reopened = FakeCluster(start_s=live.now_s + 1)
     opened.monitor = reopened.monitor
-    world.fleet.add(opened)
+    driver.fleet.add(opened)
     wait(3, reopened)
-    assert world.kinds == [("incident", False)]
+    assert driver.kinds == [("incident", False)]
     reopened.go_live()
     wait(5, reopened, live)
-    assert world.kinds == [("incident", False), ("incident", True)]
+    assert driver.kinds == [("incident", False), ("incident", True)]
     closed: list[OpenCluster] = []
-    world.alerting.closed.connect(closed.append)
-    asyncio.run(world.fleet.close(opened))
-    assert (closed, world.alerting.all) == ([opened], ())
+    driver.alerting.closed.connect(closed.append)
+    asyncio.run(driver.fleet.close(opened))
+    assert (closed, driver.alerting.all) == ([opened], ())
 
 
-def test_gateways_that_are_lost_together_are_shown_once(world: World, live: Story) -> None:
-    world.open(live)
+def test_gateways_that_are_lost_together_are_shown_once(driver: AlertsDriver, live: FakeCluster) -> None:
+    driver.open(live)
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
     wait(20, live)
-    assert world.kinds == [("observer_lost", False)]
-    assert world.notified[0].alert.text == "No data from any server: the state of the cluster is unknown."
+    assert driver.kinds == [("observer_lost", False)]
+    assert driver.notified[0].alert.text == "No data from any server: the state of the cluster is unknown."
 
 
 class Screen:
@@ -181,19 +181,19 @@ class Screen:
         return [notice.title for _key, notice in self.shown]
 
 
-class NotificationBench:
+class FakeDesktop:
     """The user's desktop: its screen, its clock, and notifications on them."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, driver: AlertsDriver) -> None:
         self.screen = Screen()
         self.by_tray: list[Notice] = []
         self.has_tray = True
         self.failures: list[BaseException] = []
         self.tasks = Tasks(self.failures.append)
         self.notifying = DesktopNotifications(
-            world.alerting,
+            driver.alerting,
             self._fall_back,
-            world.settings,
+            driver.settings,
             self.tasks,
         )
 
@@ -203,8 +203,8 @@ class NotificationBench:
 
 
 @pytest.fixture
-async def desk(world: World) -> AsyncIterator[NotificationBench]:
-    made = NotificationBench(world)
+async def desktop(driver: AlertsDriver) -> AsyncIterator[FakeDesktop]:
+    made = FakeDesktop(driver)
     made.notifying.begin(made.screen)
     yield made
     await made.tasks.close()
@@ -213,26 +213,26 @@ async def desk(world: World) -> AsyncIterator[NotificationBench]:
 
 
 async def test_resolved_notification_replaces_that_of_the_lost_leader(
-    world: World, desk: NotificationBench, live: Story
+    driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
-    world.want(AlertSettings(sound=True))
-    opened = world.open(live)
+    driver.want(AlertSettings(sound=True))
+    opened = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: len(desk.screen.shown) == 1)
-    key, notice = desk.screen.shown[0]
+    await until(lambda: len(desktop.screen.shown) == 1)
+    key, notice = desktop.screen.shown[0]
     assert notice == Notice(
         "Demo: Incident",
         "node1 is stopped. It is unknown whether writes work. Since 22:13:20.000 UTC.",
         "normal",
         "dialog-warning",
     )
-    notified = desk.notifying.find(key)
+    notified = desktop.notifying.find(key)
     assert notified is not None
     assert notified.opened is opened
     recover(live)
-    await until(lambda: len(desk.screen.shown) == 2)
-    assert desk.screen.shown[1] == (
+    await until(lambda: len(desktop.screen.shown) == 2)
+    assert desktop.screen.shown[1] == (
         key,
         Notice(
             "Resolved: Demo: Incident (6\xa0s)",
@@ -242,49 +242,49 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
 
 
 async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown(
-    world: World, desk: NotificationBench, live: Story
+    driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
-    desk.screen.problem = "No service."
-    world.open(live)
+    desktop.screen.problem = "No service."
+    driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: bool(desk.by_tray))
-    assert desk.notifying.problem == "No service."
-    desk.screen.problem = ""
+    await until(lambda: bool(desktop.by_tray))
+    assert desktop.notifying.problem == "No service."
+    desktop.screen.problem = ""
     recover(live)
-    await until(lambda: bool(desk.screen.shown))
-    assert (desk.notifying.problem, len(desk.by_tray)) == ("", 1)
+    await until(lambda: bool(desktop.screen.shown))
+    assert (desktop.notifying.problem, len(desktop.by_tray)) == ("", 1)
 
 
-async def test_system_without_a_service_needs_the_tray(world: World, live: Story) -> None:
-    desk = NotificationBench(world)
-    desk.notifying.begin(None)
-    world.open(live)
+async def test_system_without_a_service_needs_the_tray(driver: AlertsDriver, live: FakeCluster) -> None:
+    desktop = FakeDesktop(driver)
+    desktop.notifying.begin(None)
+    driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: bool(desk.by_tray))
-    assert desk.notifying.problem == ""
-    desk.has_tray = False
+    await until(lambda: bool(desktop.by_tray))
+    assert desktop.notifying.problem == ""
+    desktop.has_tray = False
     recover(live)
-    await until(lambda: "need the tray icon" in desk.notifying.problem)
-    await desk.tasks.close()
+    await until(lambda: "need the tray icon" in desktop.notifying.problem)
+    await desktop.tasks.close()
 
 
-async def test_missing_service_is_detected_before_the_first_alert(world: World) -> None:
-    desk = NotificationBench(world)
-    desk.screen.problem = "No service."
-    desk.notifying.begin(desk.screen)
-    await until(lambda: desk.notifying.problem == "No service.")
-    await desk.tasks.close()
+async def test_missing_service_is_detected_before_the_first_alert(driver: AlertsDriver) -> None:
+    desktop = FakeDesktop(driver)
+    desktop.screen.problem = "No service."
+    desktop.notifying.begin(desktop.screen)
+    await until(lambda: desktop.notifying.problem == "No service.")
+    await desktop.tasks.close()
 
 
 async def test_closing_a_cluster_withdraws_its_notifications(
-    world: World, desk: NotificationBench, live: Story
+    driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
-    opened = world.open(live)
+    opened = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: bool(desk.screen.shown))
-    await world.fleet.close(opened)
-    await until(lambda: bool(desk.screen.gone))
-    assert desk.screen.gone == [desk.screen.shown[0][0]]
+    await until(lambda: bool(desktop.screen.shown))
+    await driver.fleet.close(opened)
+    await until(lambda: bool(desktop.screen.gone))
+    assert desktop.screen.gone == [desktop.screen.shown[0][0]]

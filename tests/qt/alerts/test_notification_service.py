@@ -10,7 +10,7 @@ import pytest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
-from tests.programs import needs
+from tests.support.programs import needs
 
 pytest.importorskip("dbus_fast", reason="only Linux uses D-Bus")
 
@@ -18,7 +18,7 @@ from dbus_fast import Variant
 from jeepney.wrappers import new_error, new_method_return
 
 from helios_desktop.qt.alerts.notification_service import NotificationService, notify_message
-from tests.qt.notification_daemon import notification_daemon, session_bus
+from tests.support.notification_daemon import notification_daemon, session_bus
 from tests.support.waiting import until
 
 ICON = Path("/usr/share/icons/helios.svg")

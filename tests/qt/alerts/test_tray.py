@@ -10,11 +10,11 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, _line, level_icon
 from tests.qt import user
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
 
 
 @pytest.fixture
-def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
+def tray(qapp: QApplication, live: FakeCluster) -> Iterator[Tray]:
     opened = OpenCluster(live.monitor.config)
     opened.monitor = live.monitor
     made = Tray(lambda: (opened,), lambda: 2)
@@ -22,11 +22,11 @@ def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
     made.set_enabled(False)
 
 
-def test_name_is_no_markup_in_the_tray(live: Story) -> None:
+def test_name_is_no_markup_in_the_tray(live: FakeCluster) -> None:
     assert "<" not in _line(OpenCluster(live.monitor.config), Health.DEGRADED, "<b>x is unreachable")
 
 
-def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: Story) -> None:
+def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: FakeCluster) -> None:
     tray.refresh()
     levels = [tray.level]
     assert tray.icon.toolTip() == "2 alerts\n● Demo: Healthy"

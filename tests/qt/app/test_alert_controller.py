@@ -24,33 +24,33 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
-from tests.qt.recordings import journal, written
-from tests.qt.scene import NS, Story
 from tests.qt.user import choose_action
+from tests.support.fakes import NS, FakeCluster
+from tests.support.recordings import journal, written
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.slow
 
 
-class Desk(NamedTuple):
+class WindowDriver(NamedTuple):
     """A program, its window, and its alerts."""
 
     program: Program
     host: WindowHost
     telling: AlertController
 
-    def open(self, story: Story) -> OpenCluster:
+    def open(self, fake: FakeCluster) -> OpenCluster:
         """Open a cluster that somebody else watches."""
-        opened = OpenCluster(story.monitor.config)
-        opened.monitor = story.monitor
+        opened = OpenCluster(fake.monitor.config)
+        opened.monitor = fake.monitor
         self.program.fleet.add(opened)
         return opened
 
 
 @pytest.fixture
-async def desk(
+async def driver(
     qapp: QApplication, settings: QSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> AsyncIterator[Desk]:
+) -> AsyncIterator[WindowDriver]:
     """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
     saved_clusters, secrets, live = SavedClusters(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
@@ -59,7 +59,7 @@ async def desk(
     )
     session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
     host = WindowHost(qapp, program, session, settings, live, DARK)
-    made = Desk(program, host, AlertController(qapp, program, host.window, live))
+    made = WindowDriver(program, host, AlertController(qapp, program, host.window, live))
     host.window.show()
     made.telling.begin()
     yield made
@@ -68,15 +68,17 @@ async def desk(
     await program.fleet.end()
 
 
-async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: Desk, live: Story) -> None:
-    window, host = desk.host.window, desk.host
-    opened = desk.open(live)
-    other = desk.open(Story(name="Staging"))
+async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
+    driver: WindowDriver, live: FakeCluster
+) -> None:
+    window, host = driver.host.window, driver.host
+    opened = driver.open(live)
+    other = driver.open(FakeCluster(name="Staging"))
     host.window.view.navigator.show(other)
     lose_leader(live)
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
-    desk.telling.tray.message_clicked.emit((opened, "incident", "health"))  # the desktop draws the notification
+    driver.telling.tray.message_clicked.emit((opened, "incident", "health"))  # the desktop draws the notification
     assert window.view.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")
@@ -84,17 +86,19 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(desk: Desk, live: Story) -> None:
-    window, panels = desk.host.window, desk.host.window.panels
-    opened = desk.open(live)
-    desk.host.window.view.navigator.show(desk.open(Story(name="Staging")))
+async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(
+    driver: WindowDriver, live: FakeCluster
+) -> None:
+    window, panels = driver.host.window, driver.host.window.panels
+    opened = driver.open(live)
+    driver.host.window.view.navigator.show(driver.open(FakeCluster(name="Staging")))
     lose_leader(live)
     wait(5, live)
     recover(live)
     choose_action(window.commands["events.incidents"])  # those of the other cluster
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (1, 0)
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
-    desk.host.window.view.navigator.show(opened)
+    driver.host.window.view.navigator.show(opened)
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
     assert panels.timeline.header.unseen_button.isVisibleTo(panels)
@@ -103,48 +107,47 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-@pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
-async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) -> None:
-    desk.telling.desktop.problem = "No notification service."
-    choose_action(desk.host.window.commands["settings.show"])
-    labels = desk.host.window.findChildren(QLabel)
+async def test_settings_say_why_this_desktop_shows_no_notifications(driver: WindowDriver) -> None:
+    driver.telling.desktop.problem = "No notification service."
+    choose_action(driver.host.window.commands["settings.show"])
+    labels = driver.host.window.findChildren(QLabel)
     assert "No notification service." in [label.text() for label in labels if label.isVisible()]
 
 
 @pytest.mark.parametrize("has_tray", [True, False])
 async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
-    desk: Desk, live: Story, monkeypatch: pytest.MonkeyPatch, has_tray: bool
+    driver: WindowDriver, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, has_tray: bool
 ) -> None:
     alerted: list[object] = []
     monkeypatch.setattr(QApplication, "alert", alerted.append)
-    monkeypatch.setattr(desk.telling.tray, "show_message", lambda _key, _notice: has_tray)
-    desk.open(live)
+    monkeypatch.setattr(driver.telling.tray, "show_message", lambda _key, _notice: has_tray)
+    driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: alerted == [desk.host.window])
+    await until(lambda: alerted == [driver.host.window])
 
 
 @pytest.mark.slow
-async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path) -> None:
-    story = await journal(tmp_path / "demo.journal")
-    path = await written(story)
-    window, host = desk.host.window, desk.host
-    host.window.view.navigator.show(desk.open(story))
-    replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
+async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
+    fake = await journal(tmp_path / "demo.journal")
+    path = await written(fake)
+    window, host = driver.host.window, driver.host
+    host.window.view.navigator.show(driver.open(fake))
+    replay = await open_replay(path, fake.monitor.config, fake.now_ns - 25 * NS)
     window.view.navigator.open_file(replay)
     led = replay.state.health.leader
-    await replay.seek(story.now_ns - 18 * NS)
+    await replay.seek(fake.now_ns - 18 * NS)
     assert (led, replay.state.health.leader) == ("node1", "node2")
-    assert desk.telling.alerting.all == ()
-    await story.monitor.close_recording()
+    assert driver.telling.alerting.all == ()
+    await fake.monitor.close_recording()
 
 
-async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_path: Path) -> None:
+async def test_alert_is_also_given_to_the_command(driver: WindowDriver, live: FakeCluster, tmp_path: Path) -> None:
     code = "import pathlib, sys; pathlib.Path(sys.argv[1]).write_bytes(sys.stdin.buffer.read())"
     path = tmp_path / "alert.json"
     command = shlex.join([sys.executable, "-c", code, str(path)])
-    desk.telling._settings.put(("alerts", "command"), command)
-    desk.open(live)
+    driver.telling._settings.put(("alerts", "command"), command)
+    driver.open(live)
     lose_leader(live)
     wait(5, live)
     await until(lambda: path.exists() and bool(path.read_text("utf-8")))

@@ -12,23 +12,23 @@ from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.cluster.scene import STOPPED
-from tests.qt.recordings import go_on, written
-from tests.qt.scene import Story
 from tests.qt.user import choose_action, click, press
+from tests.support.fakes import FakeCluster
+from tests.support.fold_driver import STOPPED
+from tests.support.recordings import go_on, written
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.slow
 
 LIVE = ("Demo [DEMO] · Helios", "Pause")
 
 
 @pytest.fixture
-async def window(recorded: Story, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
+async def window(recorded: FakeCluster, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
     """Give a window that shows the first of two open clusters, which has had an election."""
-    for story in (recorded, Story(name="Other", environment="")):
-        opened = OpenCluster(story.monitor.config)
-        opened.monitor = story.monitor
+    for fake in (recorded, FakeCluster(name="Other", environment="")):
+        opened = OpenCluster(fake.monitor.config)
+        opened.monitor = fake.monitor
         program.fleet.add(opened)
     yield host.window
     assert not host.window.is_closed
@@ -40,7 +40,7 @@ def seen(window: MainWindow) -> tuple[str, str]:
     return window.windowTitle(), button.text() if button.isVisible() else ""
 
 
-async def go_to(place: str, window: MainWindow, story: Story) -> None:
+async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
     match place:
         case "paused":
             press(window, "Ctrl+P")
@@ -51,11 +51,11 @@ async def go_to(place: str, window: MainWindow, story: Story) -> None:
             press(window, "Home")
             await until(lambda: window.windowTitle().startswith("REPLAY"))
         case "past incident":
-            (incident,) = story.monitor.state.open_incidents
-            story.phase("node1", Phase.SYNCING)
-            story.phase("node1", Phase.LIVE)
-            go_on(story, 70, leader="node2", term=5)
-            await written(story)
+            (incident,) = fake.monitor.state.open_incidents
+            fake.phase("node1", Phase.SYNCING)
+            fake.phase("node1", Phase.LIVE)
+            go_on(fake, 70, leader="node2", term=5)
+            await written(fake)
             window.view.navigator.open_incident(incident)
             await until(lambda: window.panels.title.isVisible() and window.view.is_replay)
         case page:
@@ -65,7 +65,7 @@ async def go_to(place: str, window: MainWindow, story: Story) -> None:
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
 @pytest.mark.parametrize("place", ["paused", "past", "past incident", "clusters.all", "clusters.manage"])
 async def test_key_leads_back_to_the_live_cluster(
-    window: MainWindow, host: WindowHost, recorded: Story, place: str, keys: str
+    window: MainWindow, host: WindowHost, recorded: FakeCluster, place: str, keys: str
 ) -> None:
     await go_to(place, window, recorded)
     assert seen(window) != LIVE
@@ -84,7 +84,7 @@ async def test_closing_a_page_keeps_the_pause_behind_it(window: MainWindow, keys
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
 async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
-    window: MainWindow, host: WindowHost, recorded: Story, keys: str
+    window: MainWindow, host: WindowHost, recorded: FakeCluster, keys: str
 ) -> None:
     for node in ("node2", "node3"):
         recorded.frame(node, "error", STOPPED)

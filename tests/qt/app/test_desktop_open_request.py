@@ -22,10 +22,7 @@ from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.user import choose_action, click, opened
 from tests.support.waiting import until
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True),
-]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -16,11 +16,9 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.qt.user import choose, click, fill, opened, press
+from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 def plain(text: str) -> str:

@@ -22,11 +22,11 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.guide_server import PASSWORD, USERNAME, guide_server
 from tests.qt.user import click, fill, press
+from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.slow
 Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 

@@ -45,7 +45,7 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
         demo = await program.fleet.open_demo()
         kept, lost = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
         clusters = (demo, kept, lost)
-        await until(lambda: all(one.monitor is not None and one.monitor.state.health.leader for one in clusters))
+        await until(lambda: all(item.monitor is not None and item.monitor.state.health.leader for item in clusters))
         await dying.aclose()
         await until(lambda: phases(lost) == {Phase.BACKOFF})
         assert kept.monitor is not None

@@ -63,7 +63,7 @@ def home(tmp_path: Path) -> Home:
 
 
 def names(program: Program) -> list[str]:
-    return [one.config.name for one in program.fleet.opened if one.monitor is not None]
+    return [cluster.config.name for cluster in program.fleet.opened if cluster.monitor is not None]
 
 
 async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) -> None:
@@ -82,7 +82,7 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
         await until(lambda: len(names(program)) == 2)
         assert names(program) == ["prod-eu", "127.0.0.1:11"]
         assert program.fleet.opened[1].config.credentials.is_anonymous, "an empty password could lock the account"
-    assert [one.saved_cluster and one.saved_cluster.username for one in home.file.read().clusters] == ["ops", "ops"]
+    assert [item.saved_cluster and item.saved_cluster.username for item in home.file.read().clusters] == ["ops", "ops"]
     assert home.messages == []
 
 

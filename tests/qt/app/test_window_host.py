@@ -23,11 +23,11 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.etcd.logs.real_logs import REAL
 from tests.qt.user import choose_action, click, press
+from tests.support.etcd.real_logs import REAL
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.slow
 
 
 def cluster(name: str, port: int) -> ClusterConfig:

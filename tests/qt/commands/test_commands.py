@@ -32,7 +32,7 @@ LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
 
 
-class CommandsScene:
+class CommandsDriver:
     """A window with a few controls and a few actions, which record that they were run."""
 
     def __init__(self) -> None:
@@ -79,76 +79,76 @@ class CommandsScene:
 
 
 @pytest.fixture
-def scene(qapp: QApplication, qtbot: QtBot) -> CommandsScene:
-    made = CommandsScene()
+def driver(qapp: QApplication, qtbot: QtBot) -> CommandsDriver:
+    made = CommandsDriver()
     qtbot.addWidget(made.window)
     return made
 
 
-def press(scene: CommandsScene, control: QWidget, key: Qt.Key) -> list[str]:
+def press(driver: CommandsDriver, control: QWidget, key: Qt.Key) -> list[str]:
     """Check which action runs if this key is pressed in this control."""
     control.setFocus()
-    scene.done.clear()
+    driver.done.clear()
     QTest.keyClick(control, key)
-    return scene.done
+    return driver.done
 
 
-def test_unavailable_action_is_disabled_with_a_reason(scene: CommandsScene) -> None:
-    again = scene.commands["one.again"]
+def test_unavailable_action_is_disabled_with_a_reason(driver: CommandsDriver) -> None:
+    again = driver.commands["one.again"]
     assert (again.isEnabled(), again.toolTip()) == (False, "No cluster is open.")
-    scene.commands.set_context(REPLAY)
+    driver.commands.set_context(REPLAY)
     assert (again.isEnabled(), again.toolTip()) == (
         False,
         "Not available in a replay: it is not connected to a cluster.",
     )
-    assert scene.commands["one.next"].isEnabled()
-    scene.commands.set_context(LIVE)
+    assert driver.commands["one.next"].isEnabled()
+    driver.commands.set_context(LIVE)
     assert (again.isEnabled(), again.toolTip()) == (True, "Reconnect")
-    assert scene.commands["one.keep"].toolTip() == "Nothing is recorded for this cluster."
+    assert driver.commands["one.keep"].toolTip() == "Nothing is recorded for this cluster."
 
 
-def test_a_title_says_what_the_action_does_now(scene: CommandsScene) -> None:
-    assert scene.commands["one.hold"].text() == "&Hold"
-    scene.commands.set_context(REPLAY)
-    assert scene.commands["one.hold"].text() == "&Play"
-    assert plain_title(scene.actions[4].title) == "Bells & whistles…"
+def test_a_title_says_what_the_action_does_now(driver: CommandsDriver) -> None:
+    assert driver.commands["one.hold"].text() == "&Hold"
+    driver.commands.set_context(REPLAY)
+    assert driver.commands["one.hold"].text() == "&Play"
+    assert plain_title(driver.actions[4].title) == "Bells & whistles…"
 
 
-def test_plain_key_belongs_to_a_field_that_has_the_focus(scene: CommandsScene) -> None:
-    scene.commands.set_context(REPLAY)
-    assert press(scene, scene.table, Qt.Key.Key_L) == ["live"]
-    assert press(scene, scene.field, Qt.Key.Key_L) == []
+def test_plain_key_belongs_to_a_field_that_has_the_focus(driver: CommandsDriver) -> None:
+    driver.commands.set_context(REPLAY)
+    assert press(driver, driver.table, Qt.Key.Key_L) == ["live"]
+    assert press(driver, driver.field, Qt.Key.Key_L) == []
 
 
-def test_shortcut_of_a_disabled_action_does_nothing(scene: CommandsScene) -> None:
-    assert press(scene, scene.window, Qt.Key.Key_Right) == []
+def test_shortcut_of_a_disabled_action_does_nothing(driver: CommandsDriver) -> None:
+    assert press(driver, driver.window, Qt.Key.Key_Right) == []
 
 
-def test_shortcuts_work_if_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
-    scene.commands.set_context(LIVE)
-    scene.window.menuBar().hide()
-    QTest.keyClick(scene.window, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
-    assert scene.done == ["again"]
+def test_shortcuts_work_if_the_menu_bar_is_hidden(driver: CommandsDriver) -> None:
+    driver.commands.set_context(LIVE)
+    driver.window.menuBar().hide()
+    QTest.keyClick(driver.window, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
+    assert driver.done == ["again"]
 
 
-def test_a_tool_tip_has_keys_and_reason(scene: CommandsScene) -> None:
-    scene.commands.explain(scene.button, "one.again")
-    assert scene.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})\nNo cluster is open."
-    scene.commands.set_context(LIVE)
-    assert scene.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})"
+def test_a_tool_tip_has_keys_and_reason(driver: CommandsDriver) -> None:
+    driver.commands.explain(driver.button, "one.again")
+    assert driver.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})\nNo cluster is open."
+    driver.commands.set_context(LIVE)
+    assert driver.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})"
 
 
-def test_menus_are_made_from_the_actions_and_say_what_is_on(scene: CommandsScene) -> None:
-    Menus(scene.window, scene.commands, lambda _saved_cluster: None)
-    view = next(menu for menu in scene.window.menuBar().findChildren(QMenu) if menu.title() == "&View")
+def test_menus_are_made_from_the_actions_and_say_what_is_on(driver: CommandsDriver) -> None:
+    Menus(driver.window, driver.commands, lambda _saved_cluster: None)
+    view = next(menu for menu in driver.window.menuBar().findChildren(QMenu) if menu.title() == "&View")
     shown = [action.text().partition("\t")[0] for action in view.actions() if not action.isSeparator()]
     assert shown[:2] == ["&Hold", "&Live"]
-    scene.is_on = True
-    user.choose(scene.window, "View")
-    assert scene.commands["one.dark"].isChecked()
+    driver.is_on = True
+    user.choose(driver.window, "View")
+    assert driver.commands["one.dark"].isChecked()
     user.choose(view, "Theme", "Dark")
-    assert not scene.is_on
-    assert not scene.commands["one.dark"].isChecked()
+    assert not driver.is_on
+    assert not driver.commands["one.dark"].isChecked()
 
 
 def test_each_section_is_in_one_menu() -> None:

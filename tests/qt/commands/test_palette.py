@@ -15,7 +15,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 NAMES = ["Hold", "Reconnect now", "Save a recording…", *(f"node{number}" for number in range(1, 31))]
 
 
-class PaletteScene:
+class PaletteDriver:
     """A window with a palette, and what it ran, with the widget that had the focus then."""
 
     def __init__(self) -> None:
@@ -63,140 +63,140 @@ class PaletteScene:
 
 
 @pytest.fixture
-def scene(qapp: QApplication, qtbot: QtBot) -> PaletteScene:
-    made = PaletteScene()
+def driver(qapp: QApplication, qtbot: QtBot) -> PaletteDriver:
+    made = PaletteDriver()
     qtbot.addWidget(made.window)
     return made
 
 
-def test_enter_restores_the_focus_and_runs_the_entry(scene: PaletteScene) -> None:
-    scene.palette.open()
-    assert scene.palette.field.hasFocus()
-    QTest.keyClicks(scene.palette.field, "recon")
-    assert scene.current() == "Reconnect now"
-    scene.press(Qt.Key.Key_Return)
-    assert scene.ran == [("Reconnect now", scene.field)]
-    assert not scene.palette.isVisible()
+def test_enter_restores_the_focus_and_runs_the_entry(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    assert driver.palette.field.hasFocus()
+    QTest.keyClicks(driver.palette.field, "recon")
+    assert driver.current() == "Reconnect now"
+    driver.press(Qt.Key.Key_Return)
+    assert driver.ran == [("Reconnect now", driver.field)]
+    assert not driver.palette.isVisible()
 
 
-def test_escape_gives_the_focus_back(scene: PaletteScene) -> None:
-    scene.button.setFocus()
-    scene.palette.open()
-    scene.press(Qt.Key.Key_Escape)
-    assert scene.button.hasFocus()
-    assert not scene.palette.isVisible()
-    assert scene.ran == []
+def test_escape_gives_the_focus_back(driver: PaletteDriver) -> None:
+    driver.button.setFocus()
+    driver.palette.open()
+    driver.press(Qt.Key.Key_Escape)
+    assert driver.button.hasFocus()
+    assert not driver.palette.isVisible()
+    assert driver.ran == []
 
 
-def test_the_same_keys_close_it_again(scene: PaletteScene) -> None:
-    scene.palette.open()
-    scene.palette.open()
-    assert not scene.palette.isVisible()
-    assert scene.field.hasFocus()
+def test_the_same_keys_close_it_again(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    driver.palette.open()
+    assert not driver.palette.isVisible()
+    assert driver.field.hasFocus()
 
 
-def test_focus_is_not_restored_to_a_deleted_control(scene: PaletteScene, qtbot: QtBot) -> None:
-    scene.button.setFocus()
-    scene.palette.open()
-    with qtbot.waitSignal(scene.button.destroyed):
-        scene.button.deleteLater()
-    scene.press(Qt.Key.Key_Escape)
-    assert not scene.palette.isVisible()
+def test_focus_is_not_restored_to_a_deleted_control(driver: PaletteDriver, qtbot: QtBot) -> None:
+    driver.button.setFocus()
+    driver.palette.open()
+    with qtbot.waitSignal(driver.button.destroyed):
+        driver.button.deleteLater()
+    driver.press(Qt.Key.Key_Escape)
+    assert not driver.palette.isVisible()
 
 
-def test_arrows_and_pages_move_through_the_rows_and_tab_stays(scene: PaletteScene) -> None:
-    scene.palette.open()
-    assert scene.current() == "node7"  # recently used
-    scene.press(Qt.Key.Key_Down, Qt.Key.Key_Tab)
-    assert scene.current() == "node1"
-    scene.press(Qt.Key.Key_Up, Qt.Key.Key_Up)
-    assert scene.current() == "Save a recording…"  # the last, because it is unavailable
-    scene.press(Qt.Key.Key_Up, Qt.Key.Key_Up, Qt.Key.Key_Up)
-    assert scene.current() == "node30"  # above the name of a group
-    scene.press(Qt.Key.Key_PageUp)
-    assert scene.current() == "node20"
-    scene.press(Qt.Key.Key_PageDown, Qt.Key.Key_PageDown, Qt.Key.Key_Down)
-    assert scene.current() == "node7"
-    assert scene.palette.field.hasFocus()
+def test_arrows_and_pages_move_through_the_rows_and_tab_stays(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    assert driver.current() == "node7"  # recently used
+    driver.press(Qt.Key.Key_Down, Qt.Key.Key_Tab)
+    assert driver.current() == "node1"
+    driver.press(Qt.Key.Key_Up, Qt.Key.Key_Up)
+    assert driver.current() == "Save a recording…"  # the last, because it is unavailable
+    driver.press(Qt.Key.Key_Up, Qt.Key.Key_Up, Qt.Key.Key_Up)
+    assert driver.current() == "node30"  # above the name of a group
+    driver.press(Qt.Key.Key_PageUp)
+    assert driver.current() == "node20"
+    driver.press(Qt.Key.Key_PageDown, Qt.Key.Key_PageDown, Qt.Key.Key_Down)
+    assert driver.current() == "node7"
+    assert driver.palette.field.hasFocus()
 
 
-def test_group_with_the_best_match_comes_first(scene: PaletteScene) -> None:
-    scene.palette.open()
-    QTest.keyClicks(scene.palette.field, "re")
-    model = scene.palette.model
+def test_group_with_the_best_match_comes_first(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    QTest.keyClicks(driver.palette.field, "re")
+    model = driver.palette.model
     assert [model.index(row, 0).data() for row in range(model.rowCount())] == [
         "Actions",
         "Reconnect now",
         "Save a recording…",
     ]
-    assert scene.palette.count.text() == "2 results"
+    assert driver.palette.count.text() == "2 results"
 
 
-def test_disabled_entry_shows_its_reason_and_does_not_run(scene: PaletteScene) -> None:
-    scene.palette.open()
-    QTest.keyClicks(scene.palette.field, "save")
-    assert "Nothing is recorded for this cluster." in scene.palette.field.accessibleDescription()
-    scene.press(Qt.Key.Key_Return)
-    assert scene.palette.isVisible()
-    assert scene.ran == []
+def test_disabled_entry_shows_its_reason_and_does_not_run(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    QTest.keyClicks(driver.palette.field, "save")
+    assert "Nothing is recorded for this cluster." in driver.palette.field.accessibleDescription()
+    driver.press(Qt.Key.Key_Return)
+    assert driver.palette.isVisible()
+    assert driver.ran == []
 
 
-def test_empty_result_is_shown(scene: PaletteScene) -> None:
-    scene.palette.open()
-    QTest.keyClicks(scene.palette.field, "xyzzy")
-    assert scene.palette.count.text() == "No results"
-    scene.press(Qt.Key.Key_Down, Qt.Key.Key_Return)
-    assert scene.palette.isVisible()
+def test_empty_result_is_shown(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    QTest.keyClicks(driver.palette.field, "xyzzy")
+    assert driver.palette.count.text() == "No results"
+    driver.press(Qt.Key.Key_Down, Qt.Key.Key_Return)
+    assert driver.palette.isVisible()
 
 
-def test_a_click_runs_a_row_and_one_beside_it_closes(scene: PaletteScene) -> None:
-    scene.palette.open()
-    rows = scene.palette.list
-    place = rows.visualRect(scene.palette.model.index(2, 0)).center()
+def test_a_click_runs_a_row_and_one_beside_it_closes(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    rows = driver.palette.list
+    place = rows.visualRect(driver.palette.model.index(2, 0)).center()
     QTest.mouseClick(rows.viewport(), Qt.MouseButton.LeftButton, pos=place)
-    assert [name for name, _focus in scene.ran] == ["node1"]
-    scene.palette.open()
-    QTest.mouseClick(scene.palette, Qt.MouseButton.LeftButton, pos=QPoint(5, 5))
-    assert not scene.palette.isVisible()
-    scene.palette.open()
-    scene.button.setFocus(Qt.FocusReason.MouseFocusReason)
-    assert not scene.palette.isVisible()
-    assert scene.button.hasFocus()
+    assert [name for name, _focus in driver.ran] == ["node1"]
+    driver.palette.open()
+    QTest.mouseClick(driver.palette, Qt.MouseButton.LeftButton, pos=QPoint(5, 5))
+    assert not driver.palette.isVisible()
+    driver.palette.open()
+    driver.button.setFocus(Qt.FocusReason.MouseFocusReason)
+    assert not driver.palette.isVisible()
+    assert driver.button.hasFocus()
 
 
-def test_recently_used_entries_come_first(scene: PaletteScene) -> None:
-    used = QSignalSpy(scene.palette.used)
-    scene.palette.open()
-    QTest.keyClicks(scene.palette.field, "node3")
-    scene.press(Qt.Key.Key_Return)
+def test_recently_used_entries_come_first(driver: PaletteDriver) -> None:
+    used = QSignalSpy(driver.palette.used)
+    driver.palette.open()
+    QTest.keyClicks(driver.palette.field, "node3")
+    driver.press(Qt.Key.Key_Return)
     assert used.at(0) == [("node3", "node7", "gone")]
-    scene.palette.open()
-    assert scene.current() == "node3"
+    driver.palette.open()
+    assert driver.current() == "node3"
 
 
-def test_it_stays_in_the_middle_and_within_its_window(scene: PaletteScene) -> None:
-    scene.palette.open()
+def test_it_stays_in_the_middle_and_within_its_window(driver: PaletteDriver) -> None:
+    driver.palette.open()
     for width in (1200, 500):
-        scene.window.resize(width, 600)
+        driver.window.resize(width, 600)
         QApplication.processEvents()
-        room = scene.palette.box.geometry()
+        room = driver.palette.box.geometry()
         assert abs(room.center().x() - width // 2) <= 1
-        assert scene.window.rect().contains(room)
+        assert driver.window.rect().contains(room)
 
 
-def test_closed_palette_has_no_entries(scene: PaletteScene) -> None:
-    scene.palette.open()
-    scene.palette.set_theme(LIGHT)
-    assert scene.palette.grab().toImage().pixelColor(QPoint(300, 100)).isValid()
-    scene.press(Qt.Key.Key_Escape)
-    assert scene.palette.model.rowCount() == 0
-    assert scene.palette.visibleRegion().isEmpty()
+def test_closed_palette_has_no_entries(driver: PaletteDriver) -> None:
+    driver.palette.open()
+    driver.palette.set_theme(LIGHT)
+    assert driver.palette.grab().toImage().pixelColor(QPoint(300, 100)).isValid()
+    driver.press(Qt.Key.Key_Escape)
+    assert driver.palette.model.rowCount() == 0
+    assert driver.palette.visibleRegion().isEmpty()
 
 
-def test_model_passes_the_qt_model_tester(scene: PaletteScene) -> None:
+def test_model_passes_the_qt_model_tester(driver: PaletteDriver) -> None:
     model = PaletteModel()
     tester = QAbstractItemModelTester(model, QAbstractItemModelTester.FailureReportingMode.Fatal)
-    model.show(scene.entries(), ("node7",))
+    model.show(driver.entries(), ("node7",))
     for query in ("n", "node2", "zzz", ""):
         model.search(query)
     assert model.index(1, 0).data(Qt.ItemDataRole.AccessibleTextRole) == "node7, Nodes"

@@ -9,12 +9,12 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import latency_report
-from tests.qt.scene import FakeDemo, Story, show
+from tests.support.fakes import FakeCluster, FakeDemo, show
 from tests.support.waiting import until
 from tests.tools.gallery.stage import Stage, staged
 from tests.tools.gallery.states import STATES
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ async def test_fault_of_any_node_begins_and_ends(stage: Stage) -> None:
     assert demo.faults == [{"fault": "partition", "nodes": ["node2"]}, {"fault": "heal"}]
 
 
-async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Story) -> None:
+async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: FakeCluster) -> None:
     window = stage.window
     charts = window.panels.charts
     run(window, "sessions")

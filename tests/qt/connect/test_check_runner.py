@@ -20,14 +20,12 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.qt import user
 from tests.qt.connect.checks import add_results
-from tests.qt.scene import FakeHost
+from tests.support.fakes import FakeHost
 from tests.support.waiting import until
 from tests.tools.go_gateway.gateway import RealGateway
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-
-class Bench:
+class DialogDriver:
     """A dialog whose tests get their results from `answer`, and run until `end`."""
 
     def __init__(self, host: FakeHost, *, run_check: RunCheck | None = None, known: SavedCluster | None = None) -> None:
@@ -81,125 +79,125 @@ class Bench:
 
 
 @pytest.fixture
-async def bench(qapp: QApplication, host: FakeHost) -> AsyncIterator[Bench]:
-    made = Bench(host)
+async def driver(qapp: QApplication, host: FakeHost) -> AsyncIterator[DialogDriver]:
+    made = DialogDriver(host)
     yield made
     await made.close()
     assert made.failures == []
 
 
-async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(bench: Bench) -> None:
-    assert (bench.test.verdict.title.text(), len(bench.test.summary.steps)) == ("Not tested yet", 0)
-    bench.fill()
-    user.scroll_and_click(bench.test.button)
-    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Testing…", "Cancel test")
-    bench.answer(0)
-    await bench.end()
-    bench.form.name.setText("prod")
-    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Ready to connect", "Test again")
-    assert bench.host.saved_clusters.list() == ()
-    bench.dialog.accept()
-    assert (bench.dialog.isVisible(), bench.started, len(bench.host.saved_clusters.list())) == (False, 1, 1)
+async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(driver: DialogDriver) -> None:
+    assert (driver.test.verdict.title.text(), len(driver.test.summary.steps)) == ("Not tested yet", 0)
+    driver.fill()
+    user.scroll_and_click(driver.test.button)
+    assert (driver.test.verdict.title.text(), driver.test.button.text()) == ("Testing…", "Cancel test")
+    driver.answer(0)
+    await driver.end()
+    driver.form.name.setText("prod")
+    assert (driver.test.verdict.title.text(), driver.test.button.text()) == ("Ready to connect", "Test again")
+    assert driver.host.saved_clusters.list() == ()
+    driver.dialog.accept()
+    assert (driver.dialog.isVisible(), driver.started, len(driver.host.saved_clusters.list())) == (False, 1, 1)
 
 
-async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(bench: Bench) -> None:
-    bench.fill("localhost:1 localhost:2")
-    bench.dialog.accept()
-    bench.answer(0)
-    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect now")
-    bench.answer(1, CheckStep.ADDRESS, Failure(Cause.REFUSED))
-    assert bench.dialog.answer is not None
+async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(driver: DialogDriver) -> None:
+    driver.fill("localhost:1 localhost:2")
+    driver.dialog.accept()
+    driver.answer(0)
+    assert (driver.dialog.isVisible(), driver.dialog.accept_button.text()) == (True, "Connect now")
+    driver.answer(1, CheckStep.ADDRESS, Failure(Cause.REFUSED))
+    assert driver.dialog.answer is not None
 
 
-async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(bench: Bench) -> None:
-    bench.fill()
-    bench.form.name.setText("prod")
-    bench.dialog.accept()
-    bench.answer(0, CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS))
-    await bench.end()
-    assert bench.test.verdict.title.text() == "Login failed"
-    assert bench.dialog.focusWidget() is bench.form.password
-    user.scroll_and_click(bench.test.copy)
+async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(driver: DialogDriver) -> None:
+    driver.fill()
+    driver.form.name.setText("prod")
+    driver.dialog.accept()
+    driver.answer(0, CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS))
+    await driver.end()
+    assert driver.test.verdict.title.text() == "Login failed"
+    assert driver.dialog.focusWidget() is driver.form.password
+    user.scroll_and_click(driver.test.copy)
     assert "Login: failed. Login failed" in QGuiApplication.clipboard().text()
-    bench.dialog.accept()
-    assert "just refused" in bench.form.rows["password"].note.text()
-    assert (bench.dialog.isVisible(), bench.test.is_running, bench.host.saved_clusters.list()) == (True, False, ())
-    bench.form.password.setText("right")
-    bench.dialog.accept()
-    bench.answer(0)
-    assert bench.dialog.answer is not None
+    driver.dialog.accept()
+    assert "just refused" in driver.form.rows["password"].note.text()
+    assert (driver.dialog.isVisible(), driver.test.is_running, driver.host.saved_clusters.list()) == (True, False, ())
+    driver.form.password.setText("right")
+    driver.dialog.accept()
+    driver.answer(0)
+    assert driver.dialog.answer is not None
 
 
-async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench) -> None:
-    bench.fill("localhost:2379", ("", ""))
-    bench.dialog.accept()
-    bench.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
-    await bench.end()
-    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect anyway")
-    bench.dialog.accept()
-    assert bench.dialog.answer is not None
+async def test_a_cluster_in_an_outage_can_be_opened(driver: DialogDriver) -> None:
+    driver.fill("localhost:2379", ("", ""))
+    driver.dialog.accept()
+    driver.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
+    await driver.end()
+    assert (driver.dialog.isVisible(), driver.dialog.accept_button.text()) == (True, "Connect anyway")
+    driver.dialog.accept()
+    assert driver.dialog.answer is not None
 
 
-async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench) -> None:
-    bench.fill("https://10.0.0.1:2379", ("", ""))
-    bench.dialog.accept()
-    bench.answer(
+async def test_a_certificate_failure_offers_ssh_to_the_same_machines(driver: DialogDriver) -> None:
+    driver.fill("https://10.0.0.1:2379", ("", ""))
+    driver.dialog.accept()
+    driver.answer(
         0,
         CheckStep.CLIENT_CERTIFICATE,
         Failure(Cause.TLS, "the server requires a client certificate", diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED),
     )
-    await bench.end()
-    assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
-    user.scroll_and_click(bench.test.use_ssh)
-    assert (bench.form.choice, bench.form.address.text()) == (SSH, "10.0.0.1")
+    await driver.end()
+    assert (driver.dialog.accept_button.text(), driver.dialog.focusWidget()) == ("Connect", driver.form.cert_file)
+    user.scroll_and_click(driver.test.use_ssh)
+    assert (driver.form.choice, driver.form.address.text()) == (SSH, "10.0.0.1")
 
 
 @pytest.mark.parametrize(
     "act",
     [
-        lambda bench: bench.form.address.setText("localhost:8081"),
-        lambda bench: bench.form.password.setText("x"),
-        lambda bench: bench.form.ca_file.setText("x"),
-        lambda bench: bench.form.choose(SSH),
-        lambda bench: user.click(bench.test.button),
-        lambda bench: bench.dialog.reject(),
+        lambda driver: driver.form.address.setText("localhost:8081"),
+        lambda driver: driver.form.password.setText("x"),
+        lambda driver: driver.form.ca_file.setText("x"),
+        lambda driver: driver.form.choose(SSH),
+        lambda driver: user.click(driver.test.button),
+        lambda driver: driver.dialog.reject(),
     ],
 )
 async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_connect(
-    bench: Bench, act: Callable[[Bench], None]
+    driver: DialogDriver, act: Callable[[DialogDriver], None]
 ) -> None:
-    bench.fill()
-    bench.dialog.accept()
-    check = bench.test.check
+    driver.fill()
+    driver.dialog.accept()
+    check = driver.test.check
     assert check is not None
-    await until(lambda: bench.started == 1)
-    act(bench)
+    await until(lambda: driver.started == 1)
+    act(driver)
     add_results(check, check.config.address)
-    assert (bench.dialog.answer, bench.test.summary.steps) == (None, ())
-    bench.dialog.deleteLater()
-    await until(lambda: bench.ended == 1 and not isValid(bench.dialog))
+    assert (driver.dialog.answer, driver.test.summary.steps) == (None, ())
+    driver.dialog.deleteLater()
+    await until(lambda: driver.ended == 1 and not isValid(driver.dialog))
 
 
 async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QApplication, host: FakeHost) -> None:
-    bench = Bench(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops"))
-    user.scroll_and_click(bench.test.button)
-    assert "enter the password or a token" in bench.form.rows["password"].note.text()
-    bench.form.password.setText("s3cret")
-    user.scroll_and_click(bench.test.button)
-    assert bench.test.is_running
-    await bench.close()
+    driver = DialogDriver(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops"))
+    user.scroll_and_click(driver.test.button)
+    assert "enter the password or a token" in driver.form.rows["password"].note.text()
+    driver.form.password.setText("s3cret")
+    user.scroll_and_click(driver.test.button)
+    assert driver.test.is_running
+    await driver.close()
 
 
 async def test_an_internal_error_ends_the_test_and_is_reported(qapp: QApplication, host: FakeHost) -> None:
     async def fail(_check: ClusterCheck) -> None:
         raise ValueError("a fault of ours")
 
-    bench = Bench(host, run_check=fail)
-    bench.fill()
-    bench.dialog.accept()
-    await until(lambda: [str(failure) for failure in bench.failures] == ["a fault of ours"])
-    assert bench.test.verdict.title.text() == "The test did not finish"
-    await bench.close()
+    driver = DialogDriver(host, run_check=fail)
+    driver.fill()
+    driver.dialog.accept()
+    await until(lambda: [str(failure) for failure in driver.failures] == ["a fault of ours"])
+    assert driver.test.verdict.title.text() == "The test did not finish"
+    await driver.close()
 
 
 async def test_a_real_gateway_is_ready_and_shows_its_members(
@@ -207,24 +205,24 @@ async def test_a_real_gateway_is_ready_and_shows_its_members(
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.monitor.cluster_check._is_complete", lambda state: state.health.members)
     async with embedded_gateway(seed=4) as gateway:
-        bench = Bench(host, run_check=ClusterCheck.run)
-        bench.fill(gateway.url, (gateway.username, gateway.password))
-        user.scroll_and_click(bench.test.button)
-        await until(lambda: not bench.test.is_running)
-        assert bench.test.verdict.title.text() == "Ready to connect"
-        assert sorted(row.name for row in bench.test.summary.members) == ["node1", "node2", "node3"]
-        await bench.close()
-        assert bench.failures == []
+        driver = DialogDriver(host, run_check=ClusterCheck.run)
+        driver.fill(gateway.url, (gateway.username, gateway.password))
+        user.scroll_and_click(driver.test.button)
+        await until(lambda: not driver.test.is_running)
+        assert driver.test.verdict.title.text() == "Ready to connect"
+        assert sorted(row.name for row in driver.test.summary.members) == ["node1", "node2", "node3"]
+        await driver.close()
+        assert driver.failures == []
 
 
 async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
     qapp: QApplication, host: FakeHost
 ) -> None:
     async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
-        bench = Bench(host, run_check=ClusterCheck.run)
-        bench.fill(gateway.url, ("admin", "admin123"))
-        user.scroll_and_click(bench.test.button)
+        driver = DialogDriver(host, run_check=ClusterCheck.run)
+        driver.fill(gateway.url, ("admin", "admin123"))
+        user.scroll_and_click(driver.test.button)
         await until(lambda: bool(gateway.sockets))
-        await bench.close()
+        await driver.close()
         await until(lambda: not gateway.sockets)
-        assert bench.failures == []
+        assert driver.failures == []

@@ -8,11 +8,9 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from tests.qt.scene import FakeHost
 from tests.qt.user import opened
+from tests.support.fakes import FakeHost
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 async def test_keyring_may_respond_after_the_dialog_is_closed(
@@ -30,7 +28,7 @@ async def test_keyring_may_respond_after_the_dialog_is_closed(
         host,
         window,
         tasks,
-        show_error=lambda _said: None,
+        show_error=lambda _stated: None,
         show_busy=lambda _is_busy: None,
         list_saved_clusters=lambda: None,
     )

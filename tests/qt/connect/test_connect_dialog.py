@@ -20,11 +20,10 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
 from tests.qt import user
 from tests.qt.connect.checks import pass_all
-from tests.qt.scene import FakeHost
-from tests.systems import HOME, NO_SUCH_FILE
+from tests.support.fakes import FakeHost
+from tests.support.systems import HOME, NO_SUCH_FILE
 
 # The offscreen platform says so of every window whose size is fixed.
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 class Asked:
@@ -142,7 +141,7 @@ def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     dialog.form.name.setText("production")
     dialog.accept()
     assert not dialog.isVisible()
-    assert [(one.id, one.name) for one in host.saved_clusters.list()] == [("p1", "production")]
+    assert [(cluster.id, cluster.name) for cluster in host.saved_clusters.list()] == [("p1", "production")]
 
 
 async def test_unencrypted_remote_connection_warns_and_must_be_allowed(asked: Asked) -> None:

@@ -12,12 +12,10 @@ from helios_desktop.etcd.logs import _COMMANDS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.scene import FakeHost
 from tests.qt.user import opened
+from tests.support.fakes import FakeHost
+from tests.support.systems import posix_shell
 from tests.support.waiting import until
-from tests.systems import posix_shell
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 @posix_shell

@@ -17,8 +17,6 @@ from helios_desktop.qt.widgets.dialogs import ModalDialog
 from tests.qt import user
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-
 PASSWORD = Question("cp1", "[sudo] password for ada:", is_secret=True)
 HOST_KEY = Question("cp2", "<b>ED25519</b> key fingerprint is SHA256:abc.\nContinue?", is_secret=False)
 

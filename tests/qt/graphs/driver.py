@@ -9,25 +9,25 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.stack import GraphStack
 from tests.qt import user
-from tests.qt.recordings import go_on
-from tests.qt.scene import NS, Story
+from tests.support.fakes import NS, FakeCluster
+from tests.support.recordings import go_on
 
 NBSP = "\N{NO-BREAK SPACE}"
 
 
-def latency_report(story: Story, p99_ms: float, rpc: str = "append_entries") -> None:
+def latency_report(fake: FakeCluster, p99_ms: float, rpc: str = "append_entries") -> None:
     stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
     stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
     faster = stats | {"p50_value_ms": 0.5, "p99_value_ms": 2.0}
-    peers = {name: {"peer_id": name, rpc: one} for name, one in (("node2", stats), ("node3", faster))}
-    story.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
+    peers = {name: {"peer_id": name, rpc: item} for name, item in (("node2", stats), ("node3", faster))}
+    fake.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
 
 
-def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
+def run(fake: FakeCluster, seconds: int, p99_ms: float = 4.0) -> None:
     """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
     for _second in range(seconds):
-        go_on(story, 1, nodes=("node1", "node2", "node3") if story.now_s % 5 == 0 else ())
-        latency_report(story, p99_ms)
+        go_on(fake, 1, nodes=("node1", "node2", "node3") if fake.now_s % 5 == 0 else ())
+        latency_report(fake, p99_ms)
 
 
 def drawn(panel: GraphsPanel) -> GraphsPanel:

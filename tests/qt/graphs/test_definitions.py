@@ -8,11 +8,11 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "messages"}))
-def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: Story, kind: SeriesKind) -> None:
+def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: FakeCluster, kind: SeriesKind) -> None:
     series, book = Series(), live.monitor.series
     key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")
     book.put(key, series)

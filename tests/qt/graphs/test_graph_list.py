@@ -10,7 +10,7 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import place
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -18,19 +18,19 @@ pytestmark = pytest.mark.slow
 NODES = ("node1", "node2", "node3")
 
 
-def report(story: Story, steps: int) -> None:
+def report(fake: FakeCluster, steps: int) -> None:
     """Let a counter grow by 27 per second, and a gauge differ between the nodes."""
     for _step in range(steps):
-        story.now_s += 5
+        fake.now_s += 5
         for number, node in enumerate(NODES):
-            story.status(node)
-            requests = {"type": "counter", "value": 27 * round(story.now_s % 1_000)}
-            story.frame(node, "custom_metrics", {"requests": requests, "sessions": {"type": "gauge", "value": number}})
-        story.tick()
+            fake.status(node)
+            requests = {"type": "counter", "value": 27 * round(fake.now_s % 1_000)}
+            fake.frame(node, "custom_metrics", {"requests": requests, "sessions": {"type": "gauge", "value": number}})
+        fake.tick()
 
 
 @pytest_asyncio.fixture
-async def window(qapp: QApplication, live: Story, hidden_window: MainWindow) -> MainWindow:
+async def window(qapp: QApplication, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
     report(live, 4)
     hidden_window.resize(1_366, 768)
     show(hidden_window.view, live.monitor)
@@ -41,7 +41,7 @@ async def window(qapp: QApplication, live: Story, hidden_window: MainWindow) -> 
 
 def row(window: MainWindow, title: str) -> QModelIndex:
     model = window.panels.graph_list.graphs
-    return model.index([one.title for one in model.rows].index(title), 0)
+    return model.index([row.title for row in model.rows].index(title), 0)
 
 
 def text(window: MainWindow, title: str) -> str:
@@ -60,7 +60,7 @@ def in_view(window: MainWindow) -> list[str]:
     return [graph.definition.title for graph in window.panels.charts.graphs]
 
 
-async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: Story) -> None:
+async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: FakeCluster) -> None:
     assert text(window, "requests") == "requests, 540, +27 /s, add graph"
     assert text(window, "sessions") == "sessions, 2, on node3, add graph"
     live.now_s += 60
@@ -73,7 +73,9 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     assert text(window, "requests") == "requests, 540, 1 h ago, add graph"
 
 
-async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(window: MainWindow, live: Story) -> None:
+async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
+    window: MainWindow, live: FakeCluster
+) -> None:
     report(live, 70)
     window.pacer.refresh()
     assert window.view.is_calm
@@ -84,7 +86,7 @@ async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(w
     assert text(window, "Lag").startswith("Lag, 3,")
 
 
-async def test_lag_is_old_without_a_leader(window: MainWindow, live: Story) -> None:
+async def test_lag_is_old_without_a_leader(window: MainWindow, live: FakeCluster) -> None:
     live.now_s += 1
     for node in NODES:
         live.status(node, leader="", term=5)
@@ -104,7 +106,7 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
     assert in_view(window) == usual
 
 
-async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: MainWindow, live: Story) -> None:
+async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: MainWindow, live: FakeCluster) -> None:
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.CUSTOM_METRICS})
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
@@ -149,10 +151,10 @@ async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt
 
 
 async def test_term_and_messages_are_not_listed(window: MainWindow) -> None:
-    assert [one.title for one in window.panels.graph_list.graphs.rows][-2:] == ["More graphs", "Lag"]
+    assert [row.title for row in window.panels.graph_list.graphs.rows][-2:] == ["More graphs", "Lag"]
 
 
-async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: Story) -> None:
+async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: FakeCluster) -> None:
     timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
     for number in range(30):
         report(live, 1)

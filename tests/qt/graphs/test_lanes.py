@@ -35,9 +35,9 @@ def lanes_of(turns: Sequence[tuple[int, int]], end_s: int, outages: tuple[Outage
     roles = {
         name: tuple(
             RoleSpan(
-                Role.LEADER if one.leader == name else Role.FOLLOWER, one.term, one.since_ns, Reachability.REACHABLE
+                Role.LEADER if item.leader == name else Role.FOLLOWER, item.term, item.since_ns, Reachability.REACHABLE
             )
-            for one in led
+            for item in led
         )
         for name in NAMES
     }

@@ -9,8 +9,8 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.view import ViewContext
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, graph, latency_report, run, samples
-from tests.qt.recordings import go_on
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
+from tests.support.recordings import go_on
 
 
 def entries(menu: QComboBox) -> list[str]:
@@ -18,7 +18,7 @@ def entries(menu: QComboBox) -> list[str]:
     return [menu.itemText(at) for at in range(menu.count())]
 
 
-def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: Story) -> None:
+def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 5)
     show(panel.view, live.monitor)
     assert entries(drawn(panel).rpc_menu) == ["append_entries"]
@@ -36,7 +36,7 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
     assert max(value for _at_s, _name, value in samples(panel)) == 40
 
 
-def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: Story) -> None:
+def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: FakeCluster) -> None:
     panel.choose_latency("install_snapshot", "p99")  # for another cluster
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     for _second in range(3):
@@ -50,7 +50,7 @@ def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: Story)
     assert graph(panel).current == {"max": 10}
 
 
-def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: Story) -> None:
+def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     peers = {"node2": {"peer_id": "node2", "aggregated": stats | {"p99_value_ms": 7}}}
     go_on(live, 1)
@@ -62,7 +62,7 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
         assert graph(panel).current == current
 
 
-def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: Story) -> None:
+def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 700}
     live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", "aggregated": stats}}})
     run(live, 5)
@@ -73,7 +73,7 @@ def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: Story) -> None
         assert max(value for _at_s, _name, value in samples(panel)) == peak
 
 
-def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: Story) -> None:
+def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: FakeCluster) -> None:
     for count in range(1, 9):
         go_on(live, 1)
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 10}

@@ -6,12 +6,12 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run, tip
-from tests.qt.recordings import go_on
-from tests.qt.scene import NS, START_S, Story, show
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.recordings import go_on
 
 
 @pytest.fixture
-def spike(panel: GraphsPanel, live: Story) -> None:
+def spike(panel: GraphsPanel, live: FakeCluster) -> None:
     """Let node2 be slow from second 31 to 40."""
     for seconds, p99_ms in ((30, 4.0), (10, 400.0), (20, 4.0), (1, 5.0)):
         run(live, seconds, p99_ms)
@@ -42,14 +42,14 @@ def test_click_or_enter_on_a_name_isolates_its_line(panel: GraphsPanel) -> None:
     assert [line.line.name for line in graph(panel).lines] == ["node2", "node3"]
 
 
-def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: GraphsPanel, live: Story) -> None:
+def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: GraphsPanel, live: FakeCluster) -> None:
     user.point(panel)  # a table under the pointer does not scroll by itself
     names = [f"node{number}" for number in range(2, 12)]
     for _second in range(3):
         go_on(live, 1)
         usual = {"count": 9, "avg_value_ms": 1, "min_value_ms": 1, "max_value_ms": 99, "p50_value_ms": 1}
         stats = {name: usual | {"p90_value_ms": 1, "p99_value_ms": 90 if name == "node11" else 2} for name in names}
-        peers = {name: {"peer_id": name, "append_entries": one} for name, one in stats.items()}
+        peers = {name: {"peer_id": name, "append_entries": item} for name, item in stats.items()}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats["node2"]}, "peers": peers})
     show(panel.view, live.monitor)
     titles, *rows = legend(panel)
@@ -60,7 +60,7 @@ def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: Graphs
 
 
 @pytest.mark.usefixtures("spike")
-def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: Story) -> None:
+def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
     user.click(panel, place(panel, START_S + 35.3))
     user.point(panel.tables[0])
     run(live, 5)

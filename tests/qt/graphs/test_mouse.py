@@ -11,11 +11,11 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.qt import user
 from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
-from tests.qt.scene import NS, START_S, Story, show
+from tests.support.fakes import NS, START_S, FakeCluster, show
 
 
 @pytest.fixture(autouse=True)
-def _shown(panel: GraphsPanel, live: Story) -> None:
+def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 40)
     show(panel.view, live.monitor)
     drawn(panel)
@@ -24,7 +24,7 @@ def _shown(panel: GraphsPanel, live: Story) -> None:
 def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) -> None:
     panel.resize(1_500, panel.height())
     panel.set_heights(2, 100)
-    first, second = (one.area.center().toPoint() for one in drawn(panel).drawn)
+    first, second = (item.area.center().toPoint() for item in drawn(panel).drawn)
     assert tip(panel, place(panel, START_S + 20, first.y())).startswith("node2: 4")
     assert tip(panel, QPoint(20, second.y())).startswith("Commits")
     assert panel.pointed_ns is None
@@ -78,7 +78,7 @@ def test_time_at_the_pointer_replaces_the_pinned_time_that_it_would_cut(panel: G
     assert [text for _place, text, *_ in panel._flags()] == ["now", "22:13:42"]
 
 
-def test_long_labels_of_the_axis_keep_clear_of_the_menus(panel: GraphsPanel, live: Story) -> None:
+def test_long_labels_of_the_axis_keep_clear_of_the_menus(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 2, p99_ms=2_000)
     panel.redraw()
     assert graph(panel).axis.is_log

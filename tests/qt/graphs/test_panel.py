@@ -35,12 +35,12 @@ from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
-from tests.core.cluster.incidents.builders import incident_of
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
-from tests.qt.real_cluster import RealCluster
-from tests.qt.recordings import begin, go_on, written
-from tests.qt.scene import NS, START_S, Story, show, view_of
+from tests.support.captured_cluster import RealCluster
+from tests.support.fakes import NS, START_S, FakeCluster, show, view_of
+from tests.support.incidents import incident_of
+from tests.support.recordings import begin, go_on, written
 from tests.support.waiting import until
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
@@ -48,7 +48,7 @@ from tests.tools.pictures import no_quorum
 # --- Values -----------------------------------------------------------------------------------------------------------
 
 
-def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     show(view, live.monitor)
     assert reading(panel) == ("4 ms", "slowest follower")
@@ -56,7 +56,7 @@ def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live
     assert f"Latency p99 4{NBSP}ms, slowest follower" in drawn(panel).accessibleDescription()
 
 
-def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     live.now_s += 42
     live.tick()
@@ -65,7 +65,7 @@ def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewCon
     assert graph(panel).reading.is_old
 
 
-def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     for _second in range(14):
         live.now_s += 1
@@ -77,7 +77,7 @@ def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: 
 
 @pytest.mark.parametrize(("peak_ms", "is_log"), [(60.0, False), (770.0, True)])
 def test_axis_includes_an_old_peak(
-    panel: GraphsPanel, view: ViewContext, live: Story, peak_ms: float, is_log: bool
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, peak_ms: float, is_log: bool
 ) -> None:
     run(live, 1, p99_ms=peak_ms)
     run(live, 60)
@@ -88,21 +88,21 @@ def test_axis_includes_an_old_peak(
 
 @pytest.mark.slow
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
-    story = await no_quorum(tmp_path)
-    show(view, story.monitor)
+    fake = await no_quorum(tmp_path)
+    show(view, fake.monitor)
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
     assert panel.drawn[0].style.bands[-1].text == "no leader", "only the panels count a duration that grows"
 
 
-def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:
-    story.phase("node1", Phase.LIVE)
-    show(view, story.monitor)
+def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, fake: FakeCluster) -> None:
+    fake.phase("node1", Phase.LIVE)
+    show(view, fake.monitor)
     assert "Waiting for the first status" in graph(panel).absence
     assert graph(panel, "commit_rate").absence == "No data"
 
 
 def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
-    panel: GraphsPanel, view: ViewContext, live: Story
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster
 ) -> None:
     run(live, 20)
     show(view, live.monitor)
@@ -128,13 +128,13 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
     cluster = RealCluster()
     cluster.open()
     cluster.run(20)
-    show(view, cluster.story.monitor)
+    show(view, cluster.fake.monitor)
     assert graph(panel).current.keys() == {"node-1", "node-2"}
     cluster.leaders, cluster.term = ("node-1",), 43
     for _second in range(40):
         cluster.run(1)
         panel.refresh()
-        assert cluster.story.monitor.state.health.leader not in graph(panel).current
+        assert cluster.fake.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
     assert legend(panel)[1][:2] == ["node-1", "leader"]
     graph(panel).isolated = "node-1"
@@ -148,14 +148,14 @@ def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
     cluster = RealCluster()
     cluster.open()
     cluster.run(20)
-    cluster.down, lost_s = frozenset({"node-1"}), cluster.story.now_s
+    cluster.down, lost_s = frozenset({"node-1"}), cluster.fake.now_s
     cluster.run(40)
-    show(view, cluster.story.monitor)
+    show(view, cluster.fake.monitor)
     assert max(at_s for at_s, name, _value in samples(panel) if name == "node-1") < lost_s + 5
     assert graph(panel).current.keys() == {"node-2"}
 
 
-def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 20)
     run(live, 20, p99_ms=8.0)
     show(view, live.monitor)
@@ -170,7 +170,9 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
 
 
-async def test_lanes_and_graphs_show_earlier_sessions(panel: GraphsPanel, view: ViewContext, recorded: Story) -> None:
+async def test_lanes_and_graphs_show_earlier_sessions(
+    panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
+) -> None:
     show(view, recorded.monitor)
     # The first session ended a minute before this one began.
     await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
@@ -181,7 +183,7 @@ async def test_lanes_and_graphs_show_earlier_sessions(panel: GraphsPanel, view: 
 
 
 async def test_click_on_a_lane_selects_the_event_that_began_it(
-    panel: GraphsPanel, view: ViewContext, recorded: Story
+    panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
 ) -> None:
     show(view, recorded.monitor)
     activated = QSignalSpy(panel.event_activated)
@@ -191,31 +193,31 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel.close_files()
 
 
-def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 20)
     show(view, live.monitor)
-    one = drawn(panel).lanes_px
+    item = drawn(panel).lanes_px
     panel.resize(1_500, panel.height())
-    assert drawn(panel).lanes_px == 3 * one
+    assert drawn(panel).lanes_px == 3 * item
     assert [lane.node for lane in drawn(panel).lanes.lanes] == ["node1", "node2", "node3"]
 
 
-def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 20)
     show(view, live.monitor)
     view.open_node("node2")
     assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
-    assert [one.definition.title for one in drawn(panel).graphs] == ["Lag", "Latency p99"]
+    assert [graph.definition.title for graph in drawn(panel).graphs] == ["Lag", "Latency p99"]
     assert {name for _at_s, name, _value in samples(panel, "lag")} == {"node2"}
     view.open_node("node1")  # the leader
-    assert [one.definition.key for one in drawn(panel).graphs] == ["latency", "commit_rate"]
+    assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
 
 
 # --- Actions ----------------------------------------------------------------------------------------------------------
 
 
 def test_selected_graphs_are_remembered(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, settings: QSettings, qtbot: QtBot
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
     show(view, live.monitor)
     panel.toggle("lag")
@@ -224,20 +226,20 @@ def test_selected_graphs_are_remembered(
     user.choose_in(menu, "Move up")
     other = GraphsPanel(view, settings)
     qtbot.addWidget(other)
-    assert [one.definition.key for one in other.graphs] == ["lag", "commit_rate"]
+    assert [graph.definition.key for graph in other.graphs] == ["lag", "commit_rate"]
     panel.toggle("lag")
     panel.toggle("commit_rate")
-    assert [one.definition.key for one in drawn(panel).graphs] == ["commit_rate"]
+    assert [graph.definition.key for graph in drawn(panel).graphs] == ["commit_rate"]
 
 
 def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
     settings.setValue("graphs", '{"shown": {"latency": true}}')
     made = GraphsPanel(view, settings)
     qtbot.addWidget(made)
-    assert [one.definition.key for one in made.graphs] == ["latency", "commit_rate"]
+    assert [graph.definition.key for graph in made.graphs] == ["latency", "commit_rate"]
 
 
-def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for second in range(4):
         go_on(live, 5)
         metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
@@ -249,11 +251,13 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
     panel.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
-    show(view, Story().monitor)
+    show(view, FakeCluster().monitor)
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
 
 
-def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+def test_menu_of_a_graph_removes_it(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
+) -> None:
     run(live, 20)
     show(view, live.monitor)
     choose(actions, graph(panel), "Remove graph")
@@ -261,7 +265,7 @@ def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live:
 
 
 def test_graph_of_an_open_node_has_a_menu(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
     run(live, 20)
     show(view, live.monitor)
@@ -272,7 +276,7 @@ def test_graph_of_an_open_node_has_a_menu(
 
 
 def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
@@ -286,7 +290,13 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
 
 @pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
 def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, tmp_path: Path, label: str, qtbot: QtBot
+    panel: GraphsPanel,
+    view: ViewContext,
+    live: FakeCluster,
+    actions: GraphActions,
+    tmp_path: Path,
+    label: str,
+    qtbot: QtBot,
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
@@ -304,7 +314,9 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     box.close()
 
 
-def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: Story, actions: GraphActions, qtbot: QtBot) -> None:
+def test_table_says_if_it_lacks_samples(
+    panel: GraphsPanel, live: FakeCluster, actions: GraphActions, qtbot: QtBot
+) -> None:
     run(live, 3)
     show(panel.view, live.monitor)
     shown = graph(panel)
@@ -315,7 +327,7 @@ def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: Story, actions
 
 
 def test_graph_is_copied_as_data_and_as_picture(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, qtbot: QtBot
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions, qtbot: QtBot
 ) -> None:
     run(live, 10)
     show(view, live.monitor)
@@ -335,7 +347,7 @@ def test_graph_is_copied_as_data_and_as_picture(
 
 
 def test_lines_are_drawn_after_the_first_paint(
-    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, qtbot: QtBot
 ) -> None:
     run(live, 50, p99_ms=4.0)
     show(view, live.monitor)
@@ -350,7 +362,9 @@ def test_lines_are_drawn_after_the_first_paint(
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
-async def test_all_states_can_be_drawn(panel: GraphsPanel, view: ViewContext, recorded: Story, theme: object) -> None:
+async def test_all_states_can_be_drawn(
+    panel: GraphsPanel, view: ViewContext, recorded: FakeCluster, theme: object
+) -> None:
     view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
     show(view, recorded.monitor)
     panel.range.follow(0)
@@ -371,7 +385,7 @@ def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
     assert graph(panel).reading == GraphReading()
 
 
-def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Story) -> None:
+def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: FakeCluster) -> None:
     loader, now_ns = SampleLoader(lambda: None), live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
     replayed = Period(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
@@ -384,7 +398,7 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: St
 
 @pytest.mark.slow
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
-    view: ViewContext, recorded: Story
+    view: ViewContext, recorded: FakeCluster
 ) -> None:
     path, begun_ns = await written(recorded), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
@@ -439,35 +453,35 @@ async def test_live_graphs_have_all_samples_of_yesterday(
 async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_first(
     view: ViewContext, tmp_path: Path
 ) -> None:
-    story = await begin(tmp_path / "new.journal")
-    show(view, story.monitor)
+    fake = await begin(tmp_path / "new.journal")
+    show(view, fake.monitor)
     loader = SampleLoader(lambda: None)
-    loader.open(story.monitor.recording_path)
-    scale = TimeScale(story.now_ns - 60 * NS, story.now_ns + 60 * NS, 1_000)
-    loader.known(view, story.monitor, scale)
+    loader.open(fake.monitor.recording_path)
+    scale = TimeScale(fake.now_ns - 60 * NS, fake.now_ns + 60 * NS, 1_000)
+    loader.known(view, fake.monitor, scale)
     await until(lambda: not loader._is_reading_span)
     assert loader.first_ns is None
-    story.go_live()
-    run(story, 20)
-    await written(story)
+    fake.go_live()
+    run(fake, 20)
+    await written(fake)
 
     def is_known() -> bool:
-        loader.known(view, story.monitor, scale)
+        loader.known(view, fake.monitor, scale)
         return loader.first_ns is not None
 
     await until(is_known)
     loader.close()
-    await story.monitor.close_recording()
+    await fake.monitor.close_recording()
 
 
 @pytest.mark.slow
 async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    story = await no_quorum(tmp_path)
-    clock = count(story.now_ns)
-    monkeypatch.setattr(story.monitor, "now_ns", lambda: next(clock))
-    show(view, story.monitor)
+    fake = await no_quorum(tmp_path)
+    clock = count(fake.now_ns)
+    monkeypatch.setattr(fake.monitor, "now_ns", lambda: next(clock))
+    show(view, fake.monitor)
     assert {marker.colour.name() for _mark, marker in drawn(panel).marks} == {DARK.critical.name()}
 
 
@@ -475,10 +489,10 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
     show(view, (await pictures.slow_disk(tmp_path)).monitor)
-    assert [one.definition.key for one in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
+    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in drawn(panel).selection.titles
     assert not any(
-        "gateway" in one.definition.explanation + one.absence for one in drawn(panel).selection.graphs.values()
+        "gateway" in graph.definition.explanation + graph.absence for graph in drawn(panel).selection.graphs.values()
     )
 
 
@@ -499,12 +513,12 @@ async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
 async def test_incident_shows_its_graphs_with_their_extremes(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
-    story = await pictures.slow_disk(tmp_path)
-    show(view, story.monitor)
+    fake = await pictures.slow_disk(tmp_path)
+    show(view, fake.monitor)
     incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
     panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), keys, (incident.since_ns,)))
-    assert [one.definition.key for one in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
+    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
     disk, commits = drawn(panel).graphs
     assert disk.definition.value_text(600).startswith("≈"), "also a live value"
     assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
@@ -528,14 +542,14 @@ def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
     user.choose_in(actions.menu(row), text)
 
 
-def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     before = drawn(panel).scale
     drag(panel, before.at(200) / NS, before.at(300) / NS, y=round(panel.axis_area.center().y()))
     assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
 
 
-def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     show(view, live.monitor)
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
@@ -543,7 +557,9 @@ def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Stor
 
 
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
-def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes, qtbot: QtBot) -> None:
+def test_graph_is_saved(
+    panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes, qtbot: QtBot
+) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
@@ -553,7 +569,7 @@ def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: s
     assert (tmp_path / "saved.out").read_bytes().startswith(start)
 
 
-def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for number in range(4):
         go_on(live, 5)
         live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
@@ -561,7 +577,7 @@ def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live
     assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
 
 
-def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel, live: Story) -> None:
+def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel, live: FakeCluster) -> None:
     for number in range(1, 4):
         go_on(live, 5)
         metric = {"type": "histogram", "value": number * 200, "observations": [9.0] * 900 + [0.01, 0.03] * 50}
@@ -576,7 +592,7 @@ def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel,
     )
 
 
-def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live: Story) -> None:
+def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 30)
     show(panel.view, live.monitor)
     panel.range.select(START_S, START_S + 10)
@@ -589,7 +605,7 @@ def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPan
     assert "latency" in [row.definition.key for row in panel.graphs]
 
 
-def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
+def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     panel.range.select(START_S - 100, START_S)
     for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
@@ -599,7 +615,7 @@ def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story)
             assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)
 
 
-def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
+def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> None:
     run(live, 20)
     show(panel.view, live.monitor)
     qtbot.waitUntil(lambda: panel.stack is not None)
@@ -615,7 +631,7 @@ def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: Q
     assert shown == panel.grab().toImage().convertToFormat(shown.format())
 
 
-def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
+def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     run(live, 10, p99_ms=8.0)
     show(panel.view, live.monitor)
@@ -624,7 +640,7 @@ def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: Story,
     assert actions._picture(graph(panel)) == expected
 
 
-def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: Story) -> None:
+def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
     graph(panel).isolated = "node2"

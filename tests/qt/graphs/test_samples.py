@@ -62,8 +62,8 @@ def test_downsampling_keeps_peaks_and_gaps() -> None:
 
 
 def test_downsampled_points_do_not_change_while_the_range_moves() -> None:
-    one = series([math.sin(n) for n in range(4000)])
-    first, later = polyline(one, 1000, 4000, 300), polyline(one, 1010, 4010, 300)
+    item = series([math.sin(n) for n in range(4000)])
+    first, later = polyline(item, 1000, 4000, 300), polyline(item, 1010, 4010, 300)
     shared = set(first.x.tolist()) & set(later.x.tolist())
     assert len(shared) > 0.9 * len(set(first.x.tolist()))
 
@@ -92,11 +92,11 @@ def test_an_empty_series_draws_nothing() -> None:
 
 
 def test_value_at_returns_nearest_sample_within_reach() -> None:
-    one = series([5.0, 6.0, 7.0])
-    assert value_at(one, 1001.4, 2) == (1001.0, 6.0)
-    assert value_at(one, 1001.6, 2) == (1002.0, 7.0)
-    assert value_at(one, 900, 2) is None
-    assert value_at(one, 1003.5, 2) == (1002.0, 7.0)
+    item = series([5.0, 6.0, 7.0])
+    assert value_at(item, 1001.4, 2) == (1001.0, 6.0)
+    assert value_at(item, 1001.6, 2) == (1002.0, 7.0)
+    assert value_at(item, 900, 2) is None
+    assert value_at(item, 1003.5, 2) == (1002.0, 7.0)
 
 
 @given(st.floats(1e8, 2e9), st.floats(0.5, 1e8), st.integers(50, 3000))
@@ -187,8 +187,8 @@ def test_joined_periods_have_a_gap_if_they_are_far_apart() -> None:
 
 
 def test_time_without_data_ends_at_the_next_sample_or_now() -> None:
-    one = joined([series([1.0, 2.0]), series([3.0, 4.0], start_s=1060)])
-    line = polyline(one, 990, 1100, 800)
+    first = joined([series([1.0, 2.0]), series([3.0, 4.0], start_s=1060)])
+    line = polyline(first, 990, 1100, 800)
     assert times_without_data([line], 990, 1100, 800) == [(1001, 1060), (1061, 1100)]
     other = polyline(series([0.0] * 100), 990, 1100, 800)
     assert times_without_data([line, other], 990, 1110, 800) == []

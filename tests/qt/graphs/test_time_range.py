@@ -28,12 +28,14 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run, stack
-from tests.qt.scene import NS, START_S, Story, show
-from tests.systems import sets_time_zone
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.systems import sets_time_zone
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
-def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_range_follows_the_present_until_the_view_is_paused(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster
+) -> None:
     run(live, 30)
     show(view, live.monitor)
     first = drawn(panel).visible_ns()
@@ -47,7 +49,9 @@ def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, 
     assert drawn(panel).visible_ns() == paused
 
 
-def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_peak_is_not_shown_beside_a_higher_usual_value(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster
+) -> None:
     run(live, 20)
     run(live, 30, p99_ms=3.0)
     show(view, live.monitor)
@@ -55,20 +59,24 @@ def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view:
     assert reading(panel) == ("3 ms", "no rise")
 
 
-def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_value_of_the_studied_time_is_not_called_usual(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster
+) -> None:
     run(live, 30)
     show(view, live.monitor)
     graph(panel).update(drawn(panel).data._replace(focus_s=(START_S - 60, START_S + 30)))
     assert reading(panel) == ("4 ms", "")
 
 
-def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_no_lowest_value_is_claimed_for_a_time_without_data(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster
+) -> None:
     show(view, live.monitor)
     projection = blank_projection(0)
     for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
         projection.apply(observation)
     state = projection.state
-    commits = GraphRow(next(one.definition for one in drawn(panel).graphs if one.definition.is_low_bad))
+    commits = GraphRow(next(graph.definition for graph in drawn(panel).graphs if graph.definition.is_low_bad))
     (incident,) = state.open_incidents
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
     period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
@@ -79,7 +87,7 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, 
 
 
 def test_drag_selects_a_time_range_and_double_click_resets_it(
-    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, qtbot: QtBot
 ) -> None:
     run(live, 50)
     show(view, live.monitor)
@@ -97,7 +105,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert selected.at(1) == [None]
 
 
-def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
     at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
@@ -108,7 +116,7 @@ def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, l
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
 
 
-def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
     first = drawn(panel).visible_ns()
@@ -121,7 +129,7 @@ def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContex
 
 
 def test_range_button_shows_and_changes_the_range(
-    panel: GraphsPanel, view: ViewContext, live: Story, settings: QSettings, qtbot: QtBot
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, settings: QSettings, qtbot: QtBot
 ) -> None:
     button = FlatButton(opens=True)
     qtbot.addWidget(button)
@@ -143,7 +151,7 @@ def test_range_button_shows_and_changes_the_range(
     assert button.text() == "13 Nov 22:13 \N{EN DASH} 14 Nov 22:13"
 
 
-def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 50)
     show(view, live.monitor)
     actions.ask_range()
@@ -194,7 +202,9 @@ def times_on_axis(panel: GraphsPanel) -> list[str]:
         (TimeStyle.RELATIVE, 500, "-4min -2min"),
     ],
 )
-def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
+def test_axis_has_round_times(
+    panel: GraphsPanel, live: FakeCluster, times: TimeStyle, span_s: int, expected: str
+) -> None:
     panel.view.set_appearance(DARK, times)
     show(panel.view, live.monitor)
     panel.range.select(START_S - span_s, START_S)
@@ -202,7 +212,7 @@ def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle,
 
 
 @pytest.mark.parametrize("span_s", [60, 300, 600, 3_600])
-def test_narrow_axis_has_several_times(panel: GraphsPanel, live: Story, span_s: int) -> None:
+def test_narrow_axis_has_several_times(panel: GraphsPanel, live: FakeCluster, span_s: int) -> None:
     panel.resize(560, panel.height())
     show(panel.view, live.monitor)
     panel.range.select(START_S - span_s, START_S)
@@ -218,7 +228,7 @@ def test_copied_times_keep_their_offsets_when_summer_time_ends() -> None:
     ]
 
 
-def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
+def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     panel.range.select(START_S - 500, START_S)
     before = set(times_on_axis(panel))
@@ -226,7 +236,7 @@ def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, liv
     assert before - set(times_on_axis(panel)) == {"22:10"}
 
 
-def test_pointer_and_axis_name_the_day_unless_it_is_today(panel: GraphsPanel, live: Story) -> None:
+def test_pointer_and_axis_name_the_day_unless_it_is_today(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     for back_s, flag, title in ((0, "22:10:00", "UTC"), (86_400, "13 Nov 22:10:00", "13 Nov, UTC")):
         panel.range.select(START_S - back_s - 500, START_S - back_s)
@@ -269,7 +279,7 @@ def test_range_in_the_repeated_hour_has_its_offset_and_needs_it(panel: GraphsPan
 
 @sets_time_zone
 @pytest.mark.usefixtures("berlin")
-def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
+def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> None:
     panel.view.set_appearance(DARK, TimeStyle.LOCAL)
     show(panel.view, live.monitor)
     panel.range.select(START_S - 500, START_S)

@@ -16,14 +16,14 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
-from tests.qt.recordings import events_of
-from tests.qt.scene import Story, show, strict_tasks, view_of
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
+from tests.support.fakes import FakeCluster, show, strict_tasks, view_of
+from tests.support.recordings import events_of
 from tests.support.waiting import until
 
 
 @pytest.fixture
-async def page(recorded: Story) -> AsyncIterator[EventDetails]:
+async def page(recorded: FakeCluster) -> AsyncIterator[EventDetails]:
     """Return the page of a cluster that is recorded."""
     tasks = strict_tasks()
     made = EventDetails(view_of(recorded), tasks)
@@ -35,7 +35,7 @@ async def page(recorded: Story) -> AsyncIterator[EventDetails]:
     made.deleteLater()
 
 
-def numbers_of(recorded: Story, event_type: str) -> list[int]:
+def numbers_of(recorded: FakeCluster, event_type: str) -> list[int]:
     assert recorded.monitor.recording_path is not None
     return events_of(recorded.monitor.recording_path, event_type)
 
@@ -44,7 +44,7 @@ def text_of(page: EventDetails) -> str:
     return page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
 
 
-def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: Story) -> None:
+def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: FakeCluster) -> None:
     page = EventDetails(view_of(live), strict_tasks())
     qtbot.addWidget(page)
     page.show()
@@ -54,30 +54,30 @@ def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: Story) -> None:
 
 
 async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(20)
     stopped = made.leader
     await made.fault(Stop(stopped))
     await made.run(10)
     await made.fault(Start(stopped))
     await made.run(20)
-    page = EventDetails(view_of(made.story), strict_tasks())
+    page = EventDetails(view_of(made.fake), strict_tasks())
     qtbot.addWidget(page)
-    log = made.story.monitor.log
+    log = made.fake.monitor.log
     number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
     page.show()
     page.show_event(number)
     assert f"; {made.leader} took over" in page.title
 
 
-async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story) -> None:
+async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: FakeCluster) -> None:
     page.show_event(numbers_of(recorded, "leader_lost")[0])
     await until(lambda: "Loading…" not in text_of(page))
     assert page.title.startswith("node1 lost leadership")
     assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
 
 
-async def test_related_event_is_one_click_away(page: EventDetails, recorded: Story) -> None:
+async def test_related_event_is_one_click_away(page: EventDetails, recorded: FakeCluster) -> None:
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     page.show_event(lost)
     await until(lambda: "Loading…" not in text_of(page))
@@ -88,14 +88,14 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
 
 
 @pytest.mark.slow
-async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story) -> None:
+async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: FakeCluster) -> None:
     recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
     page.show_event(recorded.monitor.log.end - 1)
     await until(lambda: "Loading…" not in text_of(page))
     assert "Related events" in text_of(page)
 
 
-async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDetails, recorded: Story) -> None:
+async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDetails, recorded: FakeCluster) -> None:
     page.show_event(numbers_of(recorded, "leader_change")[-1])
     await until(lambda: "Loading…" not in text_of(page))
     assert '"term": 5' in text_of(page)
@@ -104,7 +104,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDet
     assert "Inferred from" in text_of(page)
 
 
-async def test_replay_reads_later_events_from_the_file(recorded: Story) -> None:
+async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) -> None:
     (lost,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
     replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)
@@ -123,7 +123,7 @@ async def test_replay_reads_later_events_from_the_file(recorded: Story) -> None:
 
 
 async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None:
-    live = Story()
+    live = FakeCluster()
     live.go_live()
     view = view_of(live)
     page = EventDetails(view, strict_tasks())

@@ -16,23 +16,23 @@ from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDe
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Stop
-from tests.etcd.live.polled import without_metrics
 from tests.qt import user
-from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring
-from tests.qt.scene import Story, show
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
+from tests.support.captured_cluster import RealCluster
+from tests.support.etcd.polled import without_metrics
+from tests.support.fakes import FakeCluster, show
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
-Explain = Callable[[Story], IncidentDetails]
+pytestmark = pytest.mark.slow
+Explain = Callable[[FakeCluster], IncidentDetails]
 
 
 @pytest.fixture
 async def explain(window: MainWindow) -> Explain:
     """Give a function that shows a cluster in a window, and returns the page that *Why?* opens."""
 
-    def open_page(story: Story) -> IncidentDetails:
-        show(window.view, story.monitor)
+    def open_page(fake: FakeCluster) -> IncidentDetails:
+        show(window.view, fake.monitor)
         window.panels.show_why()
         return window.panels.why
 
@@ -52,28 +52,30 @@ def cluster() -> RealCluster:
 
 
 async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealCluster) -> None:
-    page, health = explain(cluster.story), cluster.story.monitor.state.health
+    page, health = explain(cluster.fake), cluster.fake.monitor.state.health
     assert health.headline == "node-2 is probably stopped"
-    for said in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
-        assert said not in f"{page.title} {page.text.plain_text}"
+    for sentence in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
+        assert sentence not in f"{page.title} {page.text.plain_text}"
 
 
 async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(12)
     await made.fault(Stop(made.leader))
     await made.run(12)
-    assert explain(made.story).text.plain_text.count("gateway") == 1
+    assert explain(made.fake).text.plain_text.count("gateway") == 1
 
 
 async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) -> None:
-    page = explain(cluster.story)
+    page = explain(cluster.fake)
     text = page.text.plain_text
     assert "Start node-2." in text
     assert "Find out whether its process or its machine ended, around 08:00:2" in text
 
 
-async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(explain: Explain, live: Story) -> None:
+async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(
+    explain: Explain, live: FakeCluster
+) -> None:
     page = explain(live)
     text, command = page.text, "etcdctl member remove '<b>&'"
     text.show_body(steps([Step("Remove it.", "It never ran.", command)]), "steps")
@@ -86,7 +88,7 @@ async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(exp
 
 
 async def test_link_of_a_step_opens_in_the_browser(
-    explain: Explain, live: Story, monkeypatch: pytest.MonkeyPatch
+    explain: Explain, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
@@ -96,13 +98,13 @@ async def test_link_of_a_step_opens_in_the_browser(
     assert opened == [QUrl(procedures.BACK_UP)]
 
 
-async def test_healthy_cluster_has_nothing_to_do(explain: Explain, live: Story) -> None:
+async def test_healthy_cluster_has_nothing_to_do(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     assert page.title == "Why the cluster is healthy"
     assert "What to do" not in page.text.plain_text
 
 
-async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, live: Story) -> None:
+async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     evidence = live.monitor.state.health.reasons[0].evidence
     assert evidence is not None
@@ -122,7 +124,7 @@ async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None
     made.run(20)
     made.leaders = ("node-1", "node-3")
     made.run(17)
-    page = explain(made.story)
+    page = explain(made.fake)
     text = page.text.plain_text
     assert "leadership in term 42." in text
     assert "Stop all client writes." in text
@@ -131,30 +133,30 @@ async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None
 async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain: Explain) -> None:
     ring = Ring(25)
     ring.beat(3)
-    state = ring.story.monitor.state
-    assert explain(ring.story).text.plain_text.count("›") == MAX_REASONS
+    state = ring.fake.monitor.state
+    assert explain(ring.fake).text.plain_text.count("›") == MAX_REASONS
     assert len(state.nodes) > MAX_NODES
     assert draw_connectivity(peer_links(state), state.health, DARK, 392, 1.0) is None
 
 
 @pytest.mark.slow
 async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain: Explain) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(12)
     leader = made.leader
     await made.fault(Partition((leader,)))
     await made.run(25)
-    page = explain(made.story)
+    page = explain(made.fake)
     assert page.title.endswith("The other members elected a new leader.")
-    about = [one for one in page.text.accessibleDescription().split(". ") if leader in one]
+    about = [item for item in page.text.accessibleDescription().split(". ") if leader in item]
     assert about
-    assert all(one.startswith("No contact between") for one in about)
+    assert all(item.startswith("No contact between") for item in about)
     (image,) = page.text.images.values()
     colours = {image.pixelColor(x, y).name() for x in range(image.width()) for y in range(image.height())}
     assert DARK.critical.name() in colours
 
 
-async def test_selected_text_stays_while_values_change(explain: Explain, live: Story) -> None:
+async def test_selected_text_stays_while_values_change(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     page.text.selectAll()
     before = page.text.plain_text
@@ -165,7 +167,7 @@ async def test_selected_text_stays_while_values_change(explain: Explain, live: S
     assert page.text.textCursor().hasSelection()
 
 
-async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, live: Story) -> None:
+async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     user.click_link(page.text, "raw:0")
     user.click_link(page.text, "copy:0")
@@ -175,7 +177,7 @@ async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, liv
     assert "22:13:22" in page.text.plain_text
 
 
-async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Explain, live: Story) -> None:
+async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     page.text.setFocus()
     user.press(page.text, "Tab")
@@ -190,8 +192,8 @@ async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Expl
 
 
 async def test_why_says_what_is_not_seen_without_metrics(explain: Explain) -> None:
-    story = Story()
+    fake = FakeCluster()
     for observation in without_metrics().observations:
-        story.see(observation)
-    story.now_s = story.monitor.state.now_ns / 1e9
-    assert "No metrics from a, b and c. Without them" in explain(story).text.plain_text
+        fake.see(observation)
+    fake.now_s = fake.monitor.state.now_ns / 1e9
+    assert "No metrics from a, b and c. Without them" in explain(fake).text.plain_text

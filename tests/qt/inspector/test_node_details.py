@@ -15,10 +15,10 @@ from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
-from tests.etcd.live.captures import START_NS, observations
 from tests.qt import user
-from tests.qt.real_cluster import RealCluster
-from tests.qt.scene import Story, strict_tasks, view_of
+from tests.support.captured_cluster import RealCluster
+from tests.support.etcd.captures import START_NS, observations
+from tests.support.fakes import FakeCluster, strict_tasks, view_of
 from tests.support.waiting import until
 
 
@@ -31,8 +31,8 @@ def cluster() -> RealCluster:
     return made
 
 
-def page_of(qtbot: QtBot, story: Story, node: str) -> NodeDetails:
-    view = view_of(story)
+def page_of(qtbot: QtBot, fake: FakeCluster, node: str) -> NodeDetails:
+    view = view_of(fake)
     page = NodeDetails(view, strict_tasks())
     qtbot.addWidget(page)
     page.resize(440, 900)
@@ -49,7 +49,7 @@ def row(page: NodeDetails, name: str, count: int = 2) -> list[str]:
 
 
 def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster) -> None:
-    page = page_of(qtbot, cluster.story, "node-1")
+    page = page_of(qtbot, cluster.fake, "node-1")
     assert page.title == "node-1"
     assert page.text.plain_text.startswith("node-1 responds to node-3.")
     assert row(page, "Compared with the leader", 3)[1:] == ["node-1", "node-3"]
@@ -65,7 +65,7 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     cluster.down = frozenset({"node-2"})
     cluster.lose("node-2", Cause.REFUSED)
     cluster.run(17)
-    page = page_of(qtbot, cluster.story, "node-2")
+    page = page_of(qtbot, cluster.fake, "node-2")
     text = page.text.plain_text
     assert text.startswith("node-2 does not respond to node-3. Cause: probably stopped.")
     assert "Start node-2." in text
@@ -80,14 +80,14 @@ def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: Qt
     cluster.run(10)
     cluster.down = frozenset()
     cluster.run(5)
-    page = page_of(qtbot, cluster.story, "node-1")
+    page = page_of(qtbot, cluster.fake, "node-1")
     assert row(page, "State", 1) == ["Live"]
     assert row(page, "Round trip", 1) == ["1.8 ms"]
     assert row(page, "Clock skew", 1) == ["+4 ms"]
     assert row(page, "Dropped", 1) == ["About 2 status messages"]
 
 
-def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live: Story) -> None:
+def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live: FakeCluster) -> None:
     assert "Dropped" not in page_of(qtbot, live, "node1").text.plain_text
     for seq in (7, 9):
         data = {"node_id": "node1", "state": "Leader", "term": 1}
@@ -100,14 +100,14 @@ def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
     cluster = RealCluster("node-3")
     cluster.open()
     cluster.run(8)
-    page = page_of(qtbot, cluster.story, "node-1")
+    page = page_of(qtbot, cluster.fake, "node-1")
     assert "There is no connection to node-1." in page.text.plain_text
     assert page.test.isHidden()
 
 
 def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.answer("node-3", RestCall.UPTIME_HISTORY)
-    page = page_of(qtbot, cluster.story, "node-3")
+    page = page_of(qtbot, cluster.fake, "node-3")
     assert "2 restarts, 1 crash" in page.text.plain_text.splitlines()
     assert row(page, "2026-11-23 08:17:41 UTC", 1) == ["election term 1"]
 
@@ -115,14 +115,14 @@ def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> 
 def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.leaders = ("node-1", "node-3")
     cluster.run(17)
-    page, other = page_of(qtbot, cluster.story, "node-1"), page_of(qtbot, cluster.story, "node-2")
-    conflict = cluster.story.monitor.state.health.findings[0].text
+    page, other = page_of(qtbot, cluster.fake, "node-1"), page_of(qtbot, cluster.fake, "node-2")
+    conflict = cluster.fake.monitor.state.health.findings[0].text
     assert conflict in page.text.plain_text
     assert conflict not in other.text.plain_text
 
 
 def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: RealCluster) -> None:
-    page = page_of(qtbot, cluster.story, "node-1")
+    page = page_of(qtbot, cluster.fake, "node-1")
     user.click(page.copy)
     assert QGuiApplication.clipboard().text() == "http://10.20.0.11:8443\n10.20.0.11:7000"
     page.text.selectAll()  # a selection holds the page, but not against a click
@@ -132,7 +132,9 @@ def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot,
     assert '"status_update"' not in page.text.plain_text
 
 
-async def test_connection_test_lists_its_steps(qtbot: QtBot, live: Story, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_connection_test_lists_its_steps(
+    qtbot: QtBot, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def check(_config: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
         yield CheckResult(address.name, CheckStep.ADDRESS, Outcome.OK, 0.1, "Found.")
         yield CheckResult(address.name, CheckStep.LOGIN, Outcome.FAILED, 0.1, "Refused.", "Start it.")
@@ -144,24 +146,24 @@ async def test_connection_test_lists_its_steps(qtbot: QtBot, live: Story, monkey
     assert "✓ Address" in page.text.plain_text
 
 
-def test_names_from_a_server_are_never_markup(qtbot: QtBot, story: Story) -> None:
+def test_names_from_a_server_are_never_markup(qtbot: QtBot, fake: FakeCluster) -> None:
     name = "<b>node</b>"
-    story.go_live()
-    story.frame("node1", "peer_change", {"event_type": "added", "peer_id": name, "peer_address": "localhost:8004"})
-    page = page_of(qtbot, story, name)
+    fake.go_live()
+    fake.frame("node1", "peer_change", {"event_type": "added", "peer_id": name, "peer_address": "localhost:8004"})
+    page = page_of(qtbot, fake, name)
     assert page.title == name
     assert f"Reports about {name}" in page.text.plain_text
 
 
 def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> None:
-    story = Story("etcd://127.0.0.1:12379", name="etcd", environment="", start_s=START_NS / NS)
+    fake = FakeCluster("etcd://127.0.0.1:12379", name="etcd", environment="", start_s=START_NS / NS)
     for observation in observations("leader_killed"):
-        story.now_s = observation.received_ns / NS
+        fake.now_s = observation.received_ns / NS
         if observation.received_ns > START_NS + 15 * NS:
             break
-        story.see(observation)
-    page = page_of(qtbot, story, "n2")
+        fake.see(observation)
+    page = page_of(qtbot, fake, "n2")
     assert "n2 refuses connections." in page.text.plain_text
     assert "gateway" not in page.text.plain_text.lower()
     assert row(page, "Client URL", 1) == ["127.0.0.1:22379"]
-    assert row(page, "Member ID", 1) == [story.monitor.state.members["n2"].member_id] != [""]
+    assert row(page, "Member ID", 1) == [fake.monitor.state.members["n2"].member_id] != [""]

@@ -23,7 +23,7 @@ from helios_desktop.qt.playback.history_bar import MAX_GRAPH_RANGES, HistoryBar
 from helios_desktop.qt.playback.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
 FIRST = 1_700_000_000 * NS
@@ -62,7 +62,7 @@ def test_moving_stops_at_the_ends(minutes: int) -> None:
 
 
 @pytest.fixture
-async def bar(qapp: QApplication, recorded: Story) -> AsyncIterator[HistoryBar]:
+async def bar(qapp: QApplication, recorded: FakeCluster) -> AsyncIterator[HistoryBar]:
     """Give the history of a cluster that is being recorded."""
     view = ViewContext(DARK, TimeStyle.UTC)
     made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns), tuple)
@@ -77,7 +77,7 @@ async def bar(qapp: QApplication, recorded: Story) -> AsyncIterator[HistoryBar]:
 
 @pytest.mark.parametrize(("share", "is_shown"), [(0.45, True), (0.55, False)])
 async def test_bar_appears_once_the_recording_is_twice_the_range_of_the_graphs(
-    bar: HistoryBar, recorded: Story, share: float, is_shown: bool
+    bar: HistoryBar, recorded: FakeCluster, share: float, is_shown: bool
 ) -> None:
     assert bar.overview is not None
     range_ns = round((recorded.now_ns - bar.overview.first_ns) * share)
@@ -104,20 +104,20 @@ async def test_short_recording_is_shown_completely(bar: HistoryBar) -> None:
     assert last_ns - first_ns <= bar.scale.span_ns < last_ns - first_ns + GRAPHS_NS
 
 
-async def test_visible_range_is_a_multiple_of_the_range_of_the_graphs(bar: HistoryBar, recorded: Story) -> None:
+async def test_visible_range_is_a_multiple_of_the_range_of_the_graphs(bar: HistoryBar, recorded: FakeCluster) -> None:
     recorded.now_s += 2 * MAX_GRAPH_RANGES * GRAPHS_NS // NS
     since_ns, until_ns = bar.shown_range
     assert until_ns - since_ns == MAX_GRAPH_RANGES * GRAPHS_NS
 
 
-async def test_visible_range_includes_a_short_selection_long_ago(bar: HistoryBar, recorded: Story) -> None:
+async def test_visible_range_includes_a_short_selection_long_ago(bar: HistoryBar, recorded: FakeCluster) -> None:
     selected = recorded.now_ns - 12 * NS, recorded.now_ns
     recorded.now_s += 7 * 60
     bar._graph_range = lambda: selected
     assert bar.shown_range[0] < selected[0] < bar.shown_range[1] == recorded.now_ns
 
 
-async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story) -> None:
+async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: FakeCluster) -> None:
     before = bar.scale
     recorded.now_s += 1
     bar.refresh()
@@ -127,7 +127,7 @@ async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story) -
 
 
 async def test_overview_is_reloaded_when_the_visible_range_grows(
-    bar: HistoryBar, recorded: Story, monkeypatch: pytest.MonkeyPatch
+    bar: HistoryBar, recorded: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(bar, "_graph_range", lambda: (recorded.now_ns - MINUTE, recorded.now_ns))
     bar.refresh()
@@ -156,7 +156,7 @@ KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
 
 @pytest.mark.parametrize(("key", "expected"), KEYS, ids=lambda value: str(getattr(value, "name", "")))
 async def test_keys_seek(
-    bar: HistoryBar, sought: list[int], recorded: Story, key: Qt.Key, expected: Callable[..., int]
+    bar: HistoryBar, sought: list[int], recorded: FakeCluster, key: Qt.Key, expected: Callable[..., int]
 ) -> None:
     QTest.keyClick(bar, key)
     assert sought == [max(bar.whole[0], expected(bar, recorded.now_ns))]

@@ -13,36 +13,32 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import events_of, journal
-from tests.qt.scene import NS, Story, show
 from tests.qt.user import click, click_row, press
 from tests.qt.window.steps import click_event
+from tests.support.fakes import NS, FakeCluster, show
 from tests.support.files import notes_in
+from tests.support.recordings import events_of, journal
 from tests.support.waiting import until
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.qt_log_ignore("propagateSizeHints", extend=True),
-    pytest.mark.qt_log_ignore(r"raise\(\)", extend=True),
-]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def story(recorded: Story) -> Story:
+def fake(recorded: FakeCluster) -> FakeCluster:
     """Give a recorded cluster that has had an election."""
     return recorded
 
 
 @pytest.fixture
-async def window(story: Story, window: MainWindow) -> MainWindow:
+async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    show(window.view, story.monitor)
+    show(window.view, fake.monitor)
     return window
 
 
-def journal_of(story: Story) -> Path:
-    assert story.monitor.recording_path is not None
-    return story.monitor.recording_path
+def journal_of(fake: FakeCluster) -> Path:
+    assert fake.monitor.recording_path is not None
+    return fake.monitor.recording_path
 
 
 async def asked(window: MainWindow) -> NoteDialog:
@@ -68,43 +64,43 @@ async def noted(window: MainWindow, text: str) -> None:
     await until(lambda: not dialog.isVisible())
 
 
-async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, story: Story) -> None:
+async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, fake: FakeCluster) -> None:
     await noted(window, "")
-    await until(lambda: len(notes_in(journal_of(story))) == 1)
-    (note,) = notes_in(journal_of(story))
-    assert (note.at_ns, note.until_ns, note.event, note.text) == (story.now_ns, None, None, "")
+    await until(lambda: len(notes_in(journal_of(fake))) == 1)
+    (note,) = notes_in(journal_of(fake))
+    assert (note.at_ns, note.until_ns, note.event, note.text) == (fake.now_ns, None, None, "")
 
 
-async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story) -> None:
-    (number,) = events_of(journal_of(story), "leader_lost")
+async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fake: FakeCluster) -> None:
+    (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     press(window, "Ctrl+B")
     dialog = await asked(window)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
     click(dialog.save)
-    await until(lambda: len(notes_in(journal_of(story))) == 1)
-    (note,) = notes_in(journal_of(story))
-    assert (note.at_ns, note.event, note.text) == (story.monitor.log[number].at_ns, number, "Here\nit began")
+    await until(lambda: len(notes_in(journal_of(fake))) == 1)
+    (note,) = notes_in(journal_of(fake))
+    assert (note.at_ns, note.event, note.text) == (fake.monitor.log[number].at_ns, number, "Here\nit began")
 
 
 @pytest.mark.slow
-async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWindow, story: Story) -> None:
+async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWindow, fake: FakeCluster) -> None:
     strip = window.panels.history_bar
-    await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
+    await until(lambda: strip.whole[0] < fake.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
     chosen = strip.selected_range
     assert chosen is not None
     await noted(window, "all of it")
-    await until(lambda: len(notes_in(journal_of(story))) == 1)
-    (note,) = notes_in(journal_of(story))
+    await until(lambda: len(notes_in(journal_of(fake))) == 1)
+    (note,) = notes_in(journal_of(fake))
     assert ((note.at_ns, note.until_ns), note.event) == (chosen, None)
 
 
 @pytest.mark.slow
 async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
-    window: MainWindow, story: Story, tmp_path: Path
+    window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
@@ -113,21 +109,21 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
     await noted(window, "in the recording")
     await until(lambda: len(notes_in(tmp_path / "other.journal")) == 1)
     assert notes_in(tmp_path / "other.journal")[0].at_ns == replay.now_ns()
-    assert notes_in(journal_of(story)) == []
+    assert notes_in(journal_of(fake)) == []
 
 
-async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story) -> None:
+async def test_cancel_saves_no_bookmark(window: MainWindow, fake: FakeCluster) -> None:
     press(window, "Ctrl+B")
     dialog = await asked(window)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
     await noted(window, "second")
-    await until(lambda: len(notes_in(journal_of(story))) == 1)
+    await until(lambda: len(notes_in(journal_of(fake))) == 1)
 
 
 @pytest.mark.slow
-async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story) -> None:
-    (number,) = events_of(journal_of(story), "leader_lost")
+async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, fake: FakeCluster) -> None:
+    (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     await noted(window, "lost")
     window.playback_controller.notes_controller.show_list()
@@ -142,23 +138,23 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     dialog.edit.setPlainText("lost for good")
     dialog.accept()
     await until(lambda: [note.text for note in notes.model.rows] == ["lost for good"])
-    assert len(notes_in(journal_of(story))) == 1
+    assert len(notes_in(journal_of(fake))) == 1
     QTest.keyClick(notes.table, Qt.Key.Key_Return)
     await until(lambda: window.view.replay is not None)
     assert window.view.replay is not None
     assert window.view.replay.now_ns() == notes.model.rows[0].at_ns
     click(notes.remove)
     await until(lambda: notes.model.rows == [])
-    assert notes_in(journal_of(story)) == []
+    assert notes_in(journal_of(fake)) == []
     assert "No bookmarks yet" in notes.whole.text()
 
 
 @pytest.mark.slow
-async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story) -> None:
+async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, fake: FakeCluster) -> None:
     await noted(window, "here")
     strip = window.panels.history_bar
-    story.now_s += 30  # as long as it is the present, the handle stands before it
-    story.tick()
+    fake.now_s += 30  # as long as it is the present, the handle stands before it
+    fake.tick()
     window.pacer.refresh()
 
     def is_marked() -> bool:
@@ -172,12 +168,12 @@ async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow) -> 
     await noted(window, "the lease expired")
     charts = window.panels.charts
     await until(lambda: [note.text for note in charts.notes] == ["the lease expired"])
-    show(window.view, Story().monitor)
+    show(window.view, FakeCluster().monitor)
     assert not charts.notes
 
 
 async def test_bookmarks_need_a_recording(window: MainWindow) -> None:
-    show(window.view, Story().monitor)
+    show(window.view, FakeCluster().monitor)
     press(window, "Ctrl+B")
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
@@ -188,7 +184,7 @@ async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -
     notes, history = window.playback_controller.notes_controller.list.model, window.panels.history_bar
     window.playback_controller.notes_controller.show_list()
     await until(lambda: bool(notes.rows and history.overview))
-    show(window.view, Story().monitor)
+    show(window.view, FakeCluster().monitor)
     assert (notes.rows, history.overview) == ([], None)
 
 

@@ -7,9 +7,9 @@ import pytest
 from PySide6.QtCore import QCoreApplication, QObject
 
 from helios_desktop.qt.playback.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
-from tests.qt.recordings import begin, go_on
+from tests.support.recordings import begin, go_on
+from tests.support.systems import removes_open_file
 from tests.support.waiting import until
-from tests.systems import removes_open_file
 
 BEFORE_S, AFTER_S = 40, 10
 
@@ -23,10 +23,10 @@ async def test_replaced_file_is_opened_again(tmp_path: Path) -> None:
     loader.loaded.connect(seen.append)
     spans_ns = []
     for seconds in (BEFORE_S, AFTER_S):
-        story = await begin(path)
-        story.go_live()
-        go_on(story, seconds)
-        await story.monitor.close_recording()
+        fake = await begin(path)
+        fake.go_live()
+        go_on(fake, seconds)
+        await fake.monitor.close_recording()
         seen.clear()
         loader.load(OverviewRequest(path, None, None))
         await until(lambda: bool(seen))

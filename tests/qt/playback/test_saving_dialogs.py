@@ -22,23 +22,21 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import NS, Story, show
 from tests.qt.user import answer, choose_action, click, press
+from tests.support.fakes import NS, FakeCluster, show
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 @pytest.fixture
-def story(recorded: Story) -> Story:
+def fake(recorded: FakeCluster) -> FakeCluster:
     """Give a recorded cluster that has had an election."""
     return recorded
 
 
 @pytest.fixture
-async def window(story: Story, window: MainWindow) -> MainWindow:
+async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
     """Give a window that watches it."""
-    show(window.view, story.monitor)
+    show(window.view, fake.monitor)
     return window
 
 
@@ -52,7 +50,7 @@ def dialog_of(window: MainWindow) -> SaveDialog:
 
 @pytest.mark.slow
 async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
-    window: MainWindow, settings: QSettings, story: Story, tmp_path: Path
+    window: MainWindow, settings: QSettings, fake: FakeCluster, tmp_path: Path
 ) -> None:
     press(window, "Ctrl+S")
     dialog = dialog_of(window)
@@ -64,16 +62,16 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     assert dialog.is_writing
     await until(lambda: window.panels.banner.text.startswith("Saved "))
     assert not window.panels.banner.open_file.isVisible()
-    assert [one.path for one in recent_recordings(settings)] == [target]
-    replay = await open_replay(target, story.monitor.config)
+    assert [recording.path for recording in recent_recordings(settings)] == [target]
+    replay = await open_replay(target, fake.monitor.config)
     window.view.navigator.open_file(replay)
     assert window.windowTitle().startswith("REPLAY")
 
 
 @pytest.mark.slow
-async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path) -> None:
+async def test_selected_range_is_the_default(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
     strip = window.panels.history_bar
-    await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
+    await until(lambda: strip.whole[0] < fake.now_ns - 60 * NS)
     for _press in range(10):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
     choose_action(window.commands["recording.save"])
@@ -99,7 +97,7 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path) -> None:
     dialog.start()
     await until(lambda: window.panels.banner.text.startswith("Report saved"))
     assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
-    assert not any(one.isVisible() for one in window.findChildren(SaveDialog))
+    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
     click(window.panels.banner.dismiss)
     assert "Report saved" not in window.panels.banner.text
 
@@ -127,7 +125,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Cancelled; no file was written."
     click(dialog.cancel)
-    assert not any(one.isVisible() for one in window.findChildren(SaveDialog))
+    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
 
 
 @pytest.mark.slow
@@ -156,10 +154,10 @@ async def test_a_window_that_closes_ends_its_export_first(
 
 
 @pytest.mark.slow
-async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story) -> None:
+async def test_journal_cannot_be_overwritten(window: MainWindow, fake: FakeCluster) -> None:
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
-    dialog.path.setText(str(story.monitor.recording_path))
+    dialog.path.setText(str(fake.monitor.recording_path))
     assert dialog.message.text() == "This file already exists."
     dialog.start()
     answer(dialog, "Replace")
@@ -173,7 +171,7 @@ async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story) -
 
 @pytest.mark.slow
 async def test_saving_needs_a_recording(window: MainWindow) -> None:
-    show(window.view, Story().monitor)
+    show(window.view, FakeCluster().monitor)
     assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
     next(action for action in window.commands if action.id == "recording.save").run()
     assert "Nothing to save" in window.panels.banner.text
@@ -197,11 +195,11 @@ def test_time_ranges_show_their_end() -> None:
 
 @pytest.mark.slow
 async def test_report_is_about_the_shown_incident_and_can_be_opened(
-    window: MainWindow, story: Story, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    window: MainWindow, fake: FakeCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
-    *_earlier, incident = (one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
+    *_earlier, incident = (event.body for event in fake.monitor.log.events(0) if isinstance(event.body, Incident))
     window.view.navigator.open_incident(incident)
     await until(lambda: window.view.description is not None)
     choose_action(window.commands["recording.report"])

@@ -23,7 +23,6 @@ from helios_desktop.qt.widgets.fields import Segments
 from tests.qt import user
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 THEME, DAYS = ("window", "theme"), ("recording", "keep_days")
 
 
@@ -159,7 +158,7 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
 def made(path: str, chosen: list[Any]) -> tuple[Setting, Any]:
     """Make the control of one of the alerts' settings."""
     (section,) = sections_of(_Alerts)
-    setting = next(one for one in section.settings if one.path[-1] == path)
+    setting = next(setting for setting in section.settings if setting.path[-1] == path)
     control = control_for(setting, chosen.append, {"prod": "Production", "dev": "Dev"})
     control.show(setting.default)
     return setting, control

@@ -33,12 +33,12 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
-from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.core.timeline.test_timeline import played
 from tests.qt import user
-from tests.qt.scene import show, strict_tasks
+from tests.support.fakes import show, strict_tasks
+from tests.support.journals import NS, START_NS, scenario, write_journal
+from tests.support.systems import posix_files
 from tests.support.waiting import until
-from tests.systems import posix_files
 
 MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
 AT_NS = 1_700_000_000_000_000_000
@@ -79,7 +79,7 @@ async def save(dialog: ExportDialog, path: Path) -> None:
 async def replay(qapp: object, tmp_path: Path) -> AsyncIterator[Replay]:
     """A minute with an election, from its first second."""
     path = tmp_path / "a.helios"
-    write_journal(path, story(60, elections=(30,)))
+    write_journal(path, scenario(60, elections=(30,)))
     made = await open_replay(path, ClusterConfig("Test", (), Credentials()), START_NS + NS)
     yield made
     await made.close()

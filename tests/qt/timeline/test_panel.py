@@ -21,19 +21,17 @@ from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import fitted
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.recordings import elect, go_on, written
-from tests.qt.scene import NS, Story, show
 from tests.qt.window.steps import loaded
+from tests.support.fakes import NS, FakeCluster, show
+from tests.support.recordings import elect, go_on, written
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-
-class Desk:
+class WindowDriver:
     """A window, and what a user does with its timeline."""
 
-    def __init__(self, window: MainWindow, story: Story) -> None:
-        self.window, self.story = window, story
+    def __init__(self, window: MainWindow, fake: FakeCluster) -> None:
+        self.window, self.fake = window, fake
         self.panel = window.panels.timeline
         self.header, self.rows = self.panel.header, self.panel.rows
 
@@ -49,8 +47,8 @@ class Desk:
     async def errors(self, texts: Iterable[str], node: str = "node2") -> None:
         """Let a node report errors."""
         for text in texts:
-            self.story.now_s += 0.01
-            self.story.frame(node, "error", {"error": text})
+            self.fake.now_s += 0.01
+            self.fake.frame(node, "error", {"error": text})
         await self.settle()
 
     async def chip(self, kind: RowKind) -> None:
@@ -70,28 +68,28 @@ def faults(numbers: Iterable[int]) -> list[str]:
 
 
 @pytest.fixture
-async def desk(live: Story, hidden_window: MainWindow) -> Desk:
+async def driver(live: FakeCluster, hidden_window: MainWindow) -> WindowDriver:
     """Give a window that shows a healthy cluster, which is not recorded."""
     window = hidden_window
     window.resize(1_280, 800)
     window.show()
     show(window.view, live.monitor)
     await until(window.panels.timeline.isVisible)
-    made = Desk(window, live)
+    made = WindowDriver(window, live)
     await made.settle()
     return made
 
 
 @pytest.fixture
-async def past(recorded: Story, desk: Desk) -> Desk:
+async def past(recorded: FakeCluster, driver: WindowDriver) -> WindowDriver:
     """Give the window with a recorded cluster that has lost its leader."""
-    desk.story = recorded
-    show(desk.window.view, recorded.monitor)
-    await desk.settle()
-    return desk
+    driver.fake = recorded
+    show(driver.window.view, recorded.monitor)
+    await driver.settle()
+    return driver
 
 
-async def test_chip_lists_as_many_rows_as_it_counts(past: Desk) -> None:
+async def test_chip_lists_as_many_rows_as_it_counts(past: WindowDriver) -> None:
     await past.errors(["disk full", "disk full", "bad certificate"])
     counts = {}
     for kind in CHIP_KINDS:
@@ -105,52 +103,52 @@ async def test_chip_lists_as_many_rows_as_it_counts(past: Desk) -> None:
     assert (counts[RowKind.ERRORS], counts[RowKind.FAULTS]) == (3, 1)
 
 
-async def test_steps_of_connecting_are_listed_on_request(desk: Desk) -> None:
-    assert not [row for row in desk.panel.page.rows if row.type == "connection"]
-    user.click(desk.header.chips.more)
+async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -> None:
+    assert not [row for row in driver.panel.page.rows if row.type == "connection"]
+    user.click(driver.header.chips.more)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
     user.choose(menu, "Steps")
-    await desk.settle()
-    assert [row for row in desk.panel.page.rows if row.type == "connection"]
-    assert desk.header.chips.buttons[RowKind.STEPS].isVisible()
+    await driver.settle()
+    assert [row for row in driver.panel.page.rows if row.type == "connection"]
+    assert driver.header.chips.buttons[RowKind.STEPS].isVisible()
 
 
 @pytest.mark.slow
-async def test_only_neighbours_are_folded_and_a_click_lists_them(desk: Desk) -> None:
-    await desk.errors(["again", "disk full", "again", "again"])
-    await desk.chip(RowKind.ERRORS)
-    assert [("2 times" in text, "disk full" in text) for text in desk.texts] == [(1, 0), (0, 1), (0, 0)]
-    desk.click("2 times")
-    assert len(desk.texts) == 5
-    await desk.errors(["again"])
-    assert len(desk.texts) == 6
+async def test_only_neighbours_are_folded_and_a_click_lists_them(driver: WindowDriver) -> None:
+    await driver.errors(["again", "disk full", "again", "again"])
+    await driver.chip(RowKind.ERRORS)
+    assert [("2 times" in text, "disk full" in text) for text in driver.texts] == [(1, 0), (0, 1), (0, 0)]
+    driver.click("2 times")
+    assert len(driver.texts) == 5
+    await driver.errors(["again"])
+    assert len(driver.texts) == 6
 
 
-async def test_long_routine_is_one_row_and_hides_nothing_older(desk: Desk) -> None:
-    await desk.errors(["disk full", *["again"] * 3 * STEP])
-    await desk.errors(["again"])
-    assert f"{3 * STEP + 1} times" in desk.texts[0]
-    assert "disk full" in desk.texts[1]
+async def test_long_routine_is_one_row_and_hides_nothing_older(driver: WindowDriver) -> None:
+    await driver.errors(["disk full", *["again"] * 3 * STEP])
+    await driver.errors(["again"])
+    assert f"{3 * STEP + 1} times" in driver.texts[0]
+    assert "disk full" in driver.texts[1]
 
 
-async def test_days_have_headings_that_the_arrows_skip(desk: Desk) -> None:
-    await desk.errors(["yesterday"])
-    desk.story.now_s += 2 * 3_600
-    await desk.errors(["today"])
-    await desk.chip(RowKind.ERRORS)
-    assert desk.texts[::2] == ["15 Nov", "14 Nov"]
-    desk.click("today")
-    user.press(desk.rows, "Down")
-    assert "Yesterday" in desk.window.panels.inspector.text.plain_text
+async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> None:
+    await driver.errors(["yesterday"])
+    driver.fake.now_s += 2 * 3_600
+    await driver.errors(["today"])
+    await driver.chip(RowKind.ERRORS)
+    assert driver.texts[::2] == ["15 Nov", "14 Nov"]
+    driver.click("today")
+    user.press(driver.rows, "Down")
+    assert "Yesterday" in driver.window.panels.inspector.text.plain_text
 
 
 @pytest.mark.slow
-async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: Desk) -> None:
-    monitor, first_ns = past.story.monitor, past.story.monitor.now_ns()
-    past.story.now_s += 2 * 3_600
+async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: WindowDriver) -> None:
+    monitor, first_ns = past.fake.monitor, past.fake.monitor.now_ns()
+    past.fake.now_s += 2 * 3_600
     await past.errors(["the next day"])
-    await written(past.story)
+    await written(past.fake)
     assert monitor.recording_path is not None
     past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config, first_ns))
     await past.settle()
@@ -158,23 +156,23 @@ async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands
     assert past.texts[0] == "14 Nov"
 
 
-async def test_click_opens_the_message_and_all_chips_fit_beside_it(desk: Desk) -> None:
-    await desk.errors(["disk full"])
-    desk.click("disk full")
-    assert desk.window.panels.side.is_open("inspector")
-    text = desk.window.panels.inspector.text.plain_text
+async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: WindowDriver) -> None:
+    await driver.errors(["disk full"])
+    driver.click("disk full")
+    assert driver.window.panels.side.is_open("inspector")
+    text = driver.window.panels.inspector.text.plain_text
     assert text.index('"error": "disk full"') < text.index("What it means")
     QApplication.sendPostedEvents()
-    assert all(desk.header.chips.buttons[kind].isVisible() for kind in CHIP_KINDS)
-    user.click(desk.window.panels.side.close_)
-    desk.click("disk full")
-    assert desk.window.panels.side.is_open("inspector")
+    assert all(driver.header.chips.buttons[kind].isVisible() for kind in CHIP_KINDS)
+    user.click(driver.window.panels.side.close_)
+    driver.click("disk full")
+    assert driver.window.panels.side.is_open("inspector")
 
 
 @pytest.mark.slow
-async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) -> None:
-    elect(past.story)
-    go_on(past.story, 3, leader="node2", term=5, nodes=("node2", "node3"))
+async def test_arrows_step_through_all_rows_also_those_of_incidents(past: WindowDriver) -> None:
+    elect(past.fake)
+    go_on(past.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
     await past.errors(["disk full"])
     past.click("disk full")
     side, rows = past.window.panels.side, list(past.panel.page.rows)
@@ -190,14 +188,14 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Desk) 
 
 
 @pytest.mark.slow
-async def test_previous_incident_is_opened_and_its_row_selected(past: Desk) -> None:
+async def test_previous_incident_is_opened_and_its_row_selected(past: WindowDriver) -> None:
     user.press(past.window, "Ctrl+Shift+G")
     await until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
     assert past.window.panels.side.is_open("why")
 
 
 @pytest.mark.slow
-async def test_bookmark_is_a_row_at_the_selected_time(past: Desk) -> None:
+async def test_bookmark_is_a_row_at_the_selected_time(past: WindowDriver) -> None:
     past.click("Recording started")
     selected = past.rows.current
     assert selected is not None
@@ -210,137 +208,139 @@ async def test_bookmark_is_a_row_at_the_selected_time(past: Desk) -> None:
     assert [row.at_ns for row in past.panel.page.rows if row.note] == [selected.at_ns]
 
 
-async def test_scrolling_holds_the_rows_and_counts_new_ones(desk: Desk) -> None:
-    await desk.errors(faults(range(50)))
-    desk.rows.verticalScrollBar().setValue(20)
-    before = desk.texts
-    await desk.errors(faults(range(50, 87)))
-    assert (desk.texts, desk.rows.newer.text(), desk.window.view.is_paused) == (before, "37 new", False)
-    user.click(desk.rows.newer)
-    await desk.settle()
-    assert "fault 86." in desk.rows.indexAt(QPoint()).data()
-    assert desk.rows.newer.isHidden()
+async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver) -> None:
+    await driver.errors(faults(range(50)))
+    driver.rows.verticalScrollBar().setValue(20)
+    before = driver.texts
+    await driver.errors(faults(range(50, 87)))
+    assert (driver.texts, driver.rows.newer.text(), driver.window.view.is_paused) == (before, "37 new", False)
+    user.click(driver.rows.newer)
+    await driver.settle()
+    assert "fault 86." in driver.rows.indexAt(QPoint()).data()
+    assert driver.rows.newer.isHidden()
 
 
 @pytest.mark.slow
-async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(desk: Desk) -> None:
-    await desk.errors(faults(range(3 * STEP)))
-    user.click(desk.header.search_button)
-    user.fill(desk.header.search, "type:error fault")
-    await until(lambda: desk.header.message.accessibleName() == f"{3 * STEP} matches")
-    assert len(desk.texts) == STEP
-    bar = desk.rows.verticalScrollBar()
+async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:
+    await driver.errors(faults(range(3 * STEP)))
+    user.click(driver.header.search_button)
+    user.fill(driver.header.search, "type:error fault")
+    await until(lambda: driver.header.message.accessibleName() == f"{3 * STEP} matches")
+    assert len(driver.texts) == STEP
+    bar = driver.rows.verticalScrollBar()
     bar.setValue(bar.maximum())
-    top = desk.rows.indexAt(QPoint()).data()
-    await desk.settle()
-    assert (len(desk.texts), desk.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
+    top = driver.rows.indexAt(QPoint()).data()
+    await driver.settle()
+    assert (len(driver.texts), driver.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
 
 
-async def test_timeline_scrolls_to_a_time_that_is_not_loaded(desk: Desk) -> None:
-    await desk.errors(faults(range(20)))
-    at_ns = desk.story.now_ns
-    await desk.errors(faults(range(20, 3 * STEP)))
-    desk.panel.scroll_to(at_ns)
-    await desk.settle()
-    area = desk.rows.visualRect(desk.panel.model.index(next(n for n, text in enumerate(desk.texts) if "t 19." in text)))
-    assert desk.rows.viewport().rect().contains(area.center())
-    assert desk.rows.newer.isVisible()
+async def test_timeline_scrolls_to_a_time_that_is_not_loaded(driver: WindowDriver) -> None:
+    await driver.errors(faults(range(20)))
+    at_ns = driver.fake.now_ns
+    await driver.errors(faults(range(20, 3 * STEP)))
+    driver.panel.scroll_to(at_ns)
+    await driver.settle()
+    area = driver.rows.visualRect(
+        driver.panel.model.index(next(n for n, text in enumerate(driver.texts) if "t 19." in text))
+    )
+    assert driver.rows.viewport().rect().contains(area.center())
+    assert driver.rows.newer.isVisible()
 
 
 @pytest.mark.slow
-async def test_only_a_range_that_the_user_chose_limits_the_rows(desk: Desk) -> None:
-    await desk.errors(["old"])
-    old_s, chip = desk.story.now_s, desk.header.chips.buttons[RowKind.ERRORS]
-    desk.story.now_s += 1_000
-    await desk.errors(["new"])
-    await desk.chip(RowKind.ERRORS)
-    assert (len(desk.texts), chip.text()) == (2, "Errors 2")
-    desk.window.panels.charts.range.follow(300)
-    await desk.settle()
-    assert ([text.split()[-1] for text in desk.texts], chip.text()) == (["new"], "Errors 1")
-    desk.window.panels.charts.range.select(old_s - 5, old_s + 5)
-    await until(lambda: [text.split()[-1] for text in desk.texts] == ["old"])
-    assert desk.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
+async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDriver) -> None:
+    await driver.errors(["old"])
+    old_s, chip = driver.fake.now_s, driver.header.chips.buttons[RowKind.ERRORS]
+    driver.fake.now_s += 1_000
+    await driver.errors(["new"])
+    await driver.chip(RowKind.ERRORS)
+    assert (len(driver.texts), chip.text()) == (2, "Errors 2")
+    driver.window.panels.charts.range.follow(300)
+    await driver.settle()
+    assert ([text.split()[-1] for text in driver.texts], chip.text()) == (["new"], "Errors 1")
+    driver.window.panels.charts.range.select(old_s - 5, old_s + 5)
+    await until(lambda: [text.split()[-1] for text in driver.texts] == ["old"])
+    assert driver.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
 
 
-async def test_selected_node_filters_the_rows(desk: Desk) -> None:
-    await desk.errors(["one"], "node1")
-    await desk.errors(["two"], "node2")
-    await desk.chip(RowKind.ERRORS)
-    user.click(desk.window.panels.nodes.tiles["node1"])
-    await desk.settle()
-    assert desk.texts == ["node1 reported an error: one"]
-    user.click(desk.header.nodes)
-    await desk.settle()
-    assert (len(desk.texts), desk.window.view.node) == (2, None)
+async def test_selected_node_filters_the_rows(driver: WindowDriver) -> None:
+    await driver.errors(["one"], "node1")
+    await driver.errors(["two"], "node2")
+    await driver.chip(RowKind.ERRORS)
+    user.click(driver.window.panels.nodes.tiles["node1"])
+    await driver.settle()
+    assert driver.texts == ["node1 reported an error: one"]
+    user.click(driver.header.nodes)
+    await driver.settle()
+    assert (len(driver.texts), driver.window.view.node) == (2, None)
 
 
-async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_waited(desk: Desk) -> None:
-    await desk.errors(faults(range(10)))
-    viewport, at = desk.rows.viewport(), QPointF(200, 40)
+async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_waited(driver: WindowDriver) -> None:
+    await driver.errors(faults(range(10)))
+    viewport, at = driver.rows.viewport(), QPointF(200, 40)
     viewport.grab()
-    seen, pressed_ms = desk.rows.indexAt(at.toPoint()).data(), time.monotonic_ns() // 1_000_000
+    seen, pressed_ms = driver.rows.indexAt(at.toPoint()).data(), time.monotonic_ns() // 1_000_000
     await until(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
-    await desk.errors(faults(range(10, 13)))
+    await driver.errors(faults(range(10, 13)))
     viewport.grab()
     press = QMouseEvent(
         QEvent.Type.MouseButtonPress, at, viewport.mapToGlobal(at), user.LEFT, user.LEFT, user.NO_MODIFIER
     )
     press.setTimestamp(pressed_ms % 2**32)
     QApplication.sendEvent(viewport, press)
-    assert desk.rows.currentIndex().data() == seen
+    assert driver.rows.currentIndex().data() == seen
 
 
-async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(desk: Desk) -> None:
-    await desk.errors(["disk full", "again", "again"])
-    desk.click("disk full")
-    desk.click("2 times", Qt.KeyboardModifier.ShiftModifier)
-    user.press(desk.rows, "Ctrl+C")
+async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: WindowDriver) -> None:
+    await driver.errors(["disk full", "again", "again"])
+    driver.click("disk full")
+    driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
+    user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
     assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")
     assert lines[-1].endswith("UTC  node2 reported an error: disk full")
     for title in ("Copy as JSON", "Not node2"):
-        user.click(desk.rows.viewport(), QPoint(100, 5), user.RIGHT)
-        user.choose(desk.panel.findChildren(QMenu)[-1], title)
+        user.click(driver.rows.viewport(), QPoint(100, 5), user.RIGHT)
+        user.choose(driver.panel.findChildren(QMenu)[-1], title)
     records = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     assert [record["data"]["error"] for record in records] == ["again", "again", "disk full"]
-    assert desk.header.search.text() == "-node:node2"
+    assert driver.header.search.text() == "-node:node2"
 
 
 @pytest.mark.slow
-async def test_mistakes_in_the_filter_are_explained(desk: Desk) -> None:
-    await desk.errors(["a" * 60 + "!"])
-    user.press(desk.window, "Ctrl+F")
+async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> None:
+    await driver.errors(["a" * 60 + "!"])
+    user.press(driver.window, "Ctrl+F")
     for text, reason in (("/x(/", "not a valid"), ("severity:loud", "Unknown severity"), ("/(a|aa)+$/", "too long")):
-        user.fill(desk.header.search, text)
+        user.fill(driver.header.search, text)
         # mypy cannot infer the type of a lambda with a default.
-        await until(lambda reason=reason: reason in desk.header.message.accessibleName())  # type: ignore[misc]
-    desk.header.choose(EventFilter(text="absent"))
-    await desk.settle()
-    assert desk.rows.accessibleDescription() == "No rows match."
+        await until(lambda reason=reason: reason in driver.header.message.accessibleName())  # type: ignore[misc]
+    driver.header.choose(EventFilter(text="absent"))
+    await driver.settle()
+    assert driver.rows.accessibleDescription() == "No rows match."
 
 
-async def test_keys_and_values_of_the_filter_are_completed(desk: Desk) -> None:
-    user.press(desk.window, "Ctrl+F")
-    popup = desk.header.search.completer().popup()
+async def test_keys_and_values_of_the_filter_are_completed(driver: WindowDriver) -> None:
+    user.press(driver.window, "Ctrl+F")
+    popup = driver.header.search.completer().popup()
     assert popup is not None
     for typed, text in (("ty", "type:"), ("leader_lo", "type:leader_lost")):
-        QTest.keyClicks(desk.header.search, typed)
+        QTest.keyClicks(driver.header.search, typed)
         for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
             QTest.keyClick(popup, key)
-        assert desk.header.search.text() == text
+        assert driver.header.search.text() == text
 
 
-async def test_export_key_works_in_the_filter(desk: Desk) -> None:
-    user.press(desk.window, "Ctrl+F")
-    user.press(desk.window, "Ctrl+E")
-    await until(lambda: bool(desk.window.findChildren(ExportDialog)))
-    desk.window.findChildren(ExportDialog)[0].close()
+async def test_export_key_works_in_the_filter(driver: WindowDriver) -> None:
+    user.press(driver.window, "Ctrl+F")
+    user.press(driver.window, "Ctrl+E")
+    await until(lambda: bool(driver.window.findChildren(ExportDialog)))
+    driver.window.findChildren(ExportDialog)[0].close()
 
 
 @pytest.mark.slow
-async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path: Path) -> None:
-    path = past.story.monitor.recording_path
+async def test_unreadable_journal_leaves_the_rows_in_memory(past: WindowDriver, tmp_path: Path) -> None:
+    path = past.fake.monitor.recording_path
     assert path is not None
     await asyncio.to_thread(path.rename, tmp_path / "moved")
     past.panel.reload()
@@ -349,10 +349,10 @@ async def test_unreadable_journal_leaves_the_rows_in_memory(past: Desk, tmp_path
     assert "disk full" in past.texts[0]
 
 
-async def test_time_under_the_pointer_is_marked_in_the_graphs(desk: Desk) -> None:
-    await desk.errors(["disk full"])
-    user.point(desk.rows.viewport(), QPoint(100, 5))
-    assert desk.window.panels.charts.pointed_ns == desk.story.now_ns
+async def test_time_under_the_pointer_is_marked_in_the_graphs(driver: WindowDriver) -> None:
+    await driver.errors(["disk full"])
+    user.point(driver.rows.viewport(), QPoint(100, 5))
+    assert driver.window.panels.charts.pointed_ns == driver.fake.now_ns
 
 
 @pytest.mark.usefixtures("qapp")

@@ -8,7 +8,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
 
 
-class Room(QWidget):
+class LabelRow(QWidget):
     """A label and its neighbour; `layouts` counts how often they were laid out."""
 
     def __init__(self) -> None:
@@ -29,43 +29,43 @@ class Room(QWidget):
 
 
 @pytest.fixture
-def room(qtbot: QtBot) -> Room:
-    room = Room()
-    qtbot.addWidget(room)
-    room.show()
-    qtbot.waitExposed(room)
-    qtbot.waitUntil(lambda: room.layouts > 0)
-    return room
+def row(qtbot: QtBot) -> LabelRow:
+    row = LabelRow()
+    qtbot.addWidget(row)
+    row.show()
+    qtbot.waitExposed(row)
+    qtbot.waitUntil(lambda: row.layouts > 0)
+    return row
 
 
-def test_text_of_the_same_size_requests_no_layout(qtbot: QtBot, room: Room) -> None:
-    before = room.layouts
-    show_text(room.label, "21 s ago")
-    show_text(room.label, "longer than it was")
-    qtbot.waitUntil(lambda: room.layouts > before)
-    assert room.layouts == before + 1
-    assert room.label.text() == "longer than it was"
+def test_text_of_the_same_size_requests_no_layout(qtbot: QtBot, row: LabelRow) -> None:
+    before = row.layouts
+    show_text(row.label, "21 s ago")
+    show_text(row.label, "longer than it was")
+    qtbot.waitUntil(lambda: row.layouts > before)
+    assert row.layouts == before + 1
+    assert row.label.text() == "longer than it was"
 
 
-def test_longer_text_moves_its_neighbour(qtbot: QtBot, room: Room) -> None:
-    x = room.beside.x()
-    show_text(room.label, "a good deal longer than it was")
-    qtbot.waitUntil(lambda: room.beside.x() > x)
-    assert room.label.width() >= room.label.sizeHint().width()
+def test_longer_text_moves_its_neighbour(qtbot: QtBot, row: LabelRow) -> None:
+    x = row.beside.x()
+    show_text(row.label, "a good deal longer than it was")
+    qtbot.waitUntil(lambda: row.beside.x() > x)
+    assert row.label.width() >= row.label.sizeHint().width()
 
 
-def test_a_text_of_the_same_width_is_painted(room: Room) -> None:
-    before = room.grab().toImage()
-    show_text(room.label, "21 s ago")
-    assert room.label.isVisible()
-    assert not room.label.isHidden()
-    assert room.grab().toImage() != before
+def test_a_text_of_the_same_width_is_painted(row: LabelRow) -> None:
+    before = row.grab().toImage()
+    show_text(row.label, "21 s ago")
+    assert row.label.isVisible()
+    assert not row.label.isHidden()
+    assert row.grab().toImage() != before
 
 
-def test_wrapped_text_always_requests_a_layout(qtbot: QtBot, room: Room) -> None:
+def test_wrapped_text_always_requests_a_layout(qtbot: QtBot, row: LabelRow) -> None:
     note = make_note("short")
-    room.row.addWidget(note)
+    row.row.addWidget(note)
     qtbot.waitUntil(note.isVisible)
-    before = room.layouts
+    before = row.layouts
     show_text(note, "other")
-    qtbot.waitUntil(lambda: room.layouts > before)
+    qtbot.waitUntil(lambda: row.layouts > before)

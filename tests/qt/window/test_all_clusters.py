@@ -12,10 +12,10 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.recordings import open_recorder
-from tests.qt.scene import FakeHost, Story
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
+from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.recordings import open_recorder
 
 pytestmark = pytest.mark.slow
 
@@ -29,11 +29,11 @@ def name(opened: OpenCluster, text: str) -> OpenCluster:
 
 
 @pytest.fixture
-async def window(host: FakeHost, live: Story, hidden_window: MainWindow) -> MainWindow:
+async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
     """Give a window that shows the first of two open clusters: it is healthy, the other one is unknown."""
     host.saved_clusters.save(STAGING)
     name(host.open(live), "shop-prod")
-    name(host.open(Story()), "shop-etcd")
+    name(host.open(FakeCluster()), "shop-etcd")
     hidden_window.resize(1440, 900)
     hidden_window.view.navigator.show(host.opened[0])
     hidden_window.show()
@@ -42,11 +42,11 @@ async def window(host: FakeHost, live: Story, hidden_window: MainWindow) -> Main
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:
     """Open a cluster that lost a follower."""
-    made = SimulatedStory(appender=appender)
+    made = SimulatedFake(appender=appender)
     await made.run(20)
     await made.fault(Stop(next(node for node in made.cluster.members() if node != made.leader)))
     await made.run(40)
-    return name(host.open(made.story), "bank")
+    return name(host.open(made.fake), "bank")
 
 
 @pytest.mark.slow

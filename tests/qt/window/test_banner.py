@@ -16,14 +16,14 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
-from tests.qt.real_cluster import GATEWAYS, RealCluster
-from tests.qt.scene import NS, SpyMonitor, Story, view_of
 from tests.qt.user import click
+from tests.support.captured_cluster import GATEWAYS, RealCluster
+from tests.support.fakes import NS, FakeCluster, SpyMonitor, view_of
 from tests.tools.pictures import follower
 
 
-def banner_of(qtbot: QtBot, story: Story) -> Banner:
-    banner = Banner(view_of(story))
+def banner_of(qtbot: QtBot, fake: FakeCluster) -> Banner:
+    banner = Banner(view_of(fake))
     qtbot.addWidget(banner)
     banner.refresh()
     return banner
@@ -38,14 +38,14 @@ def cluster() -> RealCluster:
     return made
 
 
-def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: Story) -> None:
+def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: FakeCluster) -> None:
     assert banner_of(qtbot, live).isHidden()
 
 
 def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.lose("node-1", Cause.TIMEOUT)
     cluster.run(2)
-    banner = banner_of(qtbot, cluster.story)
+    banner = banner_of(qtbot, cluster.fake)
     assert banner.text.startswith("10.20.0.11:8443 (node-1): Connection timed out.")
     with qtbot.waitSignal(banner.reconnect_requested):
         click(banner.reconnect)
@@ -60,10 +60,10 @@ def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster
     cluster.lose("node-2", Cause.REFUSED)
     cluster.run(17)
     cluster.lose("node-2", Cause.REFUSED)
-    assert banner_of(qtbot, cluster.story).isHidden()
+    assert banner_of(qtbot, cluster.fake).isHidden()
 
 
-def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBot, live: Story) -> None:
+def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBot, live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.now_s += 20
@@ -72,15 +72,15 @@ def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBo
 
 
 def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: RealCluster) -> None:
-    cluster.story.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    banner = banner_of(qtbot, cluster.story)
+    cluster.fake.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    banner = banner_of(qtbot, cluster.fake)
     assert (banner.sign_in.isHidden(), banner.reconnect.isHidden()) == (False, True)
     assert "sign in again" in banner.text.lower()
 
 
 def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.lose("node-1", Cause.UNREACHABLE, detail="No route to host")
-    banner = banner_of(qtbot, cluster.story)
+    banner = banner_of(qtbot, cluster.fake)
     click(banner.copy)
     assert "No route to host" in QGuiApplication.clipboard().text()
     assert "2027-01-15 08:00:2" in QGuiApplication.clipboard().text()
@@ -89,11 +89,11 @@ def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
 def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
     cluster = RealCluster("node-3")
     cluster.polled = frozenset({"node-3"})
-    cluster.story.phase(GATEWAYS["node-3"], Phase.CONNECTING)
+    cluster.fake.phase(GATEWAYS["node-3"], Phase.CONNECTING)
     detail = "HTTP 426: Upgrade Required"
-    cluster.story.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail=detail)
+    cluster.fake.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail=detail)
     cluster.run(12)
-    banner = banner_of(qtbot, cluster.story)
+    banner = banner_of(qtbot, cluster.fake)
     assert banner.text == str(explain(Cause.SOCKET_BLOCKED, ""))
     click(banner.copy)
     assert detail in QGuiApplication.clipboard().text()
@@ -101,16 +101,16 @@ def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
 
 def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.lose("node-1", Cause.TIMEOUT)
-    banner = banner_of(qtbot, cluster.story)
+    banner = banner_of(qtbot, cluster.fake)
     text = banner.text
     assert text
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING):
-        cluster.story.phase(GATEWAYS["node-1"], phase, attempt=1)
+        cluster.fake.phase(GATEWAYS["node-1"], phase, attempt=1)
         banner.refresh()
         assert banner.text == text
 
 
-def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: Story) -> None:
+def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: FakeCluster) -> None:
     banner = banner_of(qtbot, live)
     banner.show_error("The demo cannot start: <b>no free port</b>.")
     live.status("node1")
@@ -135,21 +135,21 @@ class _Recorded(SpyMonitor):
         return Path("/recordings/demo.journal")
 
 
-def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, story: Story) -> None:
-    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
-    story.go_live()
+def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.go_live()
     monitor.status = RecordingStatus(False, "disk full")
-    banner = banner_of(qtbot, story)
+    banner = banner_of(qtbot, fake)
     assert banner.text.startswith("Nothing is being recorded: disk full. Monitoring continues.")
     assert str(Path("/recordings")) in banner.text
 
 
-def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
-    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
-    story.go_live()
+def test_damaged_journal_is_reported_once(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.go_live()
     aside = Path("/recordings/demo-damaged-1.journal")
     monitor.status = RecordingStatus(True, set_aside=aside)
-    banner = banner_of(qtbot, story)
+    banner = banner_of(qtbot, fake)
     assert banner.text == set_aside_text(aside, had_earlier_format=False)
     click(banner.dismiss)
     banner.refresh()
@@ -170,7 +170,7 @@ def test_gateways_are_guessed_from_what_is_known(gateway: str, raft: str, guesse
         observers={gateway: ObserverState(gateway, report=MemberReport("node-1"))},
         nodes={"node-1": NodeState("node-1"), "node-2": NodeState("node-2", address=raft)},
     )
-    assert [str(one) for one in guess_gateways(parse_address(gateway), "node-1", state)] == [guessed]
+    assert [str(item) for item in guess_gateways(parse_address(gateway), "node-1", state)] == [guessed]
 
 
 def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
@@ -185,8 +185,8 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
 
 
 @pytest.mark.usefixtures("without_fts5")
-def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, story: Story) -> None:
-    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
-    story.go_live()
+def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.go_live()
     monitor.status = RecordingStatus(False, str(UnsupportedSqliteError()))
-    assert UnsupportedSqliteError.ADVICE in banner_of(qtbot, story).text
+    assert UnsupportedSqliteError.ADVICE in banner_of(qtbot, fake).text

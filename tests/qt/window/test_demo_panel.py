@@ -9,18 +9,18 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
-from tests.qt.scene import FakeDemo, Story, show, strict_tasks, view_of
 from tests.qt.user import click
+from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks, view_of
 from tests.support.waiting import until
 
 
 @pytest.fixture
-def view(qapp: QApplication, live: Story) -> ViewContext:
+def view(qapp: QApplication, live: FakeCluster) -> ViewContext:
     return view_of(live)
 
 
 @pytest.fixture
-async def panel(view: ViewContext, live: Story, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
+async def panel(view: ViewContext, live: FakeCluster, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
     """Give the faults of a cluster that is live."""
     tasks = strict_tasks()
     made = DemoPanel(view, tasks)
@@ -33,7 +33,7 @@ async def panel(view: ViewContext, live: Story, demo: FakeDemo) -> AsyncIterator
 
 
 async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
-    panel: DemoPanel, demo: FakeDemo, live: Story
+    panel: DemoPanel, demo: FakeDemo, live: FakeCluster
 ) -> None:
     click(panel.nodes["node3"])
     button = panel.buttons["partition"]
@@ -64,7 +64,7 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
 
 
 async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
-    panel: DemoPanel, demo: FakeDemo, live: Story
+    panel: DemoPanel, demo: FakeDemo, live: FakeCluster
 ) -> None:
     click(panel.buttons["slow"])
     await until(lambda: panel.buttons["slow"].is_on)
@@ -97,12 +97,12 @@ async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel
 
 
 async def test_faults_of_this_demo_are_remembered(
-    panel: DemoPanel, view: ViewContext, live: Story, demo: FakeDemo
+    panel: DemoPanel, view: ViewContext, live: FakeCluster, demo: FakeDemo
 ) -> None:
     click(panel.buttons["speed"])
     click(panel.buttons["slow"])
     await until(lambda: panel.buttons["slow"].is_on)
-    show(view, Story().monitor)
+    show(view, FakeCluster().monitor)
     show(view, live.monitor, demo)
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
     other = FakeDemo()

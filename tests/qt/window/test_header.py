@@ -25,10 +25,10 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
-from tests.qt.recordings import begin, written
-from tests.qt.scene import SpyMonitor, Story, show
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
+from tests.support.fakes import FakeCluster, SpyMonitor, show
+from tests.support.recordings import begin, written
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
 
@@ -49,21 +49,21 @@ def header(qtbot: QtBot, view: ViewContext) -> Header:
     return made
 
 
-def go_on(story: Story, seconds: int, *lost: str) -> None:
+def go_on(fake: FakeCluster, seconds: int, *lost: str) -> None:
     """Let time go by, with statuses of all nodes but these."""
     for second in range(seconds):
-        story.now_s += 1
-        story.tick()
+        fake.now_s += 1
+        fake.tick()
         if second % 5 == 4:
             for node in {"node1", "node2", "node3"} - set(lost):
-                story.status(node, commit=104_221 + round(story.now_s))
+                fake.status(node, commit=104_221 + round(fake.now_s))
 
 
 @pytest.mark.slow
 async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(20)
-    show(view, made.story.monitor)
+    show(view, made.fake.monitor)
     follower = next(node for node in made.cluster.members() if node != made.leader)
     found = []
     for fault in (Add(), Stop(follower), Start(follower)):
@@ -75,7 +75,7 @@ async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header
     assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is stopped"}
 
 
-def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: Story) -> None:
+def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     go_on(live, 60)
     header.refresh()
@@ -94,7 +94,7 @@ def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None
 
 
 def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
-    header: Header, view: ViewContext, live: Story, qtbot: QtBot
+    header: Header, view: ViewContext, live: FakeCluster, qtbot: QtBot
 ) -> None:
     show(view, live.monitor)
     for node in ("node1", "node2", "node3"):
@@ -112,17 +112,17 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
         click(header.reconnect)
 
 
-def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, story: Story) -> None:
+def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
     for node in ("node1", "node2"):
-        story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    show(view, story.monitor)
+        fake.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    show(view, fake.monitor)
     header.refresh()
     assert header.sign_in.isVisible()
     assert not header.reconnect.isVisible()
     assert not header.wait.isVisible()
 
 
-def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: Story) -> None:
+def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: FakeCluster) -> None:
     heights = {header.height()}
     for theme in (DARK, LIGHT):
         view.set_appearance(theme, TimeStyle.LOCAL)
@@ -136,7 +136,7 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
 
 @pytest.mark.parametrize("width", [640, 700, 800])
 def test_time_of_a_pause_is_not_cut_in_a_small_window(
-    header: Header, view: ViewContext, live: Story, width: int
+    header: Header, view: ViewContext, live: FakeCluster, width: int
 ) -> None:
     show(view, live.monitor)
     view.navigator.pause()
@@ -146,7 +146,7 @@ def test_time_of_a_pause_is_not_cut_in_a_small_window(
     assert header.live.width() == header.live.sizeHint().width()
 
 
-def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: Story) -> None:
+def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     go_on(live, 30)
     view.navigator.pause()
@@ -180,11 +180,11 @@ class PaintedRegion(QObject):
 async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     header: Header, view: ViewContext, tmp_path: Path
 ) -> None:
-    story = await begin(tmp_path / "calm.journal")
-    story.go_live()
-    go_on(story, 40)
-    replay = await open_replay(await written(story), story.monitor.config, story.now_ns - 5 * NS)
-    show(view, story.monitor)
+    fake = await begin(tmp_path / "calm.journal")
+    fake.go_live()
+    go_on(fake, 40)
+    replay = await open_replay(await written(fake), fake.monitor.config, fake.now_ns - 5 * NS)
+    show(view, fake.monitor)
     header.refresh()
     QApplication.processEvents()
     painted = PaintedRegion()
@@ -195,7 +195,7 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     assert header.headline.text == "Healthy"
     assert painted.region.contains(QPoint(header.width() // 2, 2))
     await replay.close()
-    await story.monitor.close_recording()
+    await fake.monitor.close_recording()
 
 
 def test_warning_is_shown_while_certificates_are_not_verified(header: Header, view: ViewContext) -> None:
@@ -217,7 +217,7 @@ def test_headline_drops_the_domain_that_all_members_share() -> None:
 async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
     cluster = GalleryCluster(*EC2)
     await cluster.run(12)
-    show(view, cluster.story.monitor)
+    show(view, cluster.fake.monitor)
     assert header.domain.text() == "*.eu-west-1.compute.internal"
     assert "compute" not in header.headline.sentence
 
@@ -228,7 +228,7 @@ def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewCo
 
 
 def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
-    header: Header, view: ViewContext, live: Story, monkeypatch: pytest.MonkeyPatch
+    header: Header, view: ViewContext, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(measures, "text_scale", lambda: 1.5)
     show(view, live.monitor)

@@ -14,13 +14,11 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
-from tests.qt.recordings import open_recorder, written
-from tests.qt.scene import NS, START_S, Story, show
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
 
 @pytest.fixture
@@ -33,20 +31,20 @@ async def window(hidden_window: MainWindow) -> AsyncIterator[MainWindow]:
         await live.close_recording()
 
 
-async def cut_off(path: Path | None) -> tuple[SimulatedStory, Incident]:
+async def cut_off(path: Path | None) -> tuple[SimulatedFake, Incident]:
     """Return a cluster whose leader has been partitioned for half a minute, and the open incident."""
-    made = SimulatedStory(appender=None if path is None else await open_recorder(path))
+    made = SimulatedFake(appender=None if path is None else await open_recorder(path))
     await made.run(15)
     await made.fault(Partition((made.leader,)))
     await made.run(30)
-    (incident,) = made.story.monitor.state.open_incidents
+    (incident,) = made.fake.monitor.state.open_incidents
     return made, incident
 
 
-async def heal(made: SimulatedStory, seconds: int = 70) -> None:
+async def heal(made: SimulatedFake, seconds: int = 70) -> None:
     await made.fault(Heal())
     await made.run(seconds)
-    assert not made.story.monitor.state.open_incidents
+    assert not made.fake.monitor.state.open_incidents
 
 
 async def visit(window: MainWindow, incident: Incident) -> None:
@@ -56,22 +54,22 @@ async def visit(window: MainWindow, incident: Incident) -> None:
 
 
 @pytest.fixture
-async def past(window: MainWindow, tmp_path: Path) -> SimulatedStory:
+async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
     """Show a partition that is over. The request has its first version, as an alert does."""
     made, incident = await cut_off(tmp_path / "demo.journal")
     await heal(made)
-    await written(made.story)
-    show(window.view, made.story.monitor)
+    await written(made.fake)
+    show(window.view, made.fake.monitor)
     window.panels.charts.show_graphs(["lag"])
     await visit(window, incident)
     return made
 
 
 @pytest.mark.slow
-async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWindow, past: SimulatedStory) -> None:
-    panels, story = window.panels, window.view.description
-    assert story is not None
-    header, since_ns, until_ns = panels.header, *story.span_ns
+async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWindow, past: SimulatedFake) -> None:
+    panels, description = window.panels, window.view.description
+    assert description is not None
+    header, since_ns, until_ns = panels.header, *description.span_ns
     assert "was partitioned" in panels.title.title.text()
     assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
@@ -80,18 +78,18 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWi
     assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
     panels.why.copy_text()
-    assert QGuiApplication.clipboard().text().startswith(story.title)
+    assert QGuiApplication.clipboard().text().startswith(description.title)
 
     await past.fault(Stop(past.leader))
     await past.run(20)
-    past.story.now_s += 2
+    past.fake.now_s += 2
     window.pacer.refresh()
-    assert header.live.text() == f"Now: {past.story.monitor.state.health.headline}" != "Now: Healthy"
+    assert header.live.text() == f"Now: {past.fake.monitor.state.health.headline}" != "Now: Healthy"
     assert header.time.text() == "Past incident, 1 minute ago"
-    assert window.view.description == story
+    assert window.view.description == description
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
-    assert window.view.source is past.story.monitor
+    assert window.view.source is past.fake.monitor
     assert (window.view.incident, window.view.is_paused) == (None, False)
     assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
     assert (panels.charts.shown_keys, panels.charts.range.selected) == (["lag"], None)
@@ -100,14 +98,14 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWi
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window: MainWindow) -> None:
-    story, replay = window.view.description, window.view.replay
-    assert story is not None
+    fake, replay = window.view.description, window.view.replay
+    assert fake is not None
     assert replay is not None
     click(window.panels.side.close_)
     window.panels.seek(replay.log.end - 1)
     assert (window.view.is_past_incident, window.panels.side.isVisible()) == (True, False)
     choose_action(window.commands["verdict.why"])
-    assert (window.view.description, window.panels.side.is_open("why")) == (story, True)
+    assert (window.view.description, window.panels.side.is_open("why")) == (fake, True)
 
 
 @pytest.mark.slow
@@ -135,7 +133,7 @@ async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow) -
 @pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
     made, incident = await cut_off(None)
-    show(window.view, made.story.monitor)
+    show(window.view, made.fake.monitor)
     window.view.navigator.pause()
     window.view.navigator.open_incident(incident)
     view, panels = window.view, window.panels
@@ -160,8 +158,8 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     made, incident = await cut_off(path)
     await made.fault(Heal())
     await made.run(25)
-    await made.story.monitor.close_recording()
-    later = Story(start_s=later_s, appender=await open_recorder(path, later_s))
+    await made.fake.monitor.close_recording()
+    later = FakeCluster(start_s=later_s, appender=await open_recorder(path, later_s))
     later.go_live()
     await written(later)
     show(window.view, later.monitor)
@@ -169,33 +167,33 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     assert window.panels.header.time.text() == "Past incident, 6 hours ago"
     assert "was partitioned" in window.panels.title.title.text()
     # Its range reaches into the time without a recording, in which no member may be drawn as leader.
-    await until(lambda: window.view.now_ns <= made.story.now_ns < window.panels.charts.scale.until_ns)
+    await until(lambda: window.view.now_ns <= made.fake.now_ns < window.panels.charts.scale.until_ns)
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
 @pytest.mark.slow
 async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
-    window: MainWindow, tmp_path: Path, live: Story
+    window: MainWindow, tmp_path: Path, live: FakeCluster
 ) -> None:
     made, incident = await cut_off(tmp_path / "other.journal")
-    await made.story.monitor.close_recording()
+    await made.fake.monitor.close_recording()
     show(window.view, live.monitor)
-    replay = await open_replay(tmp_path / "other.journal", made.story.monitor.config)
+    replay = await open_replay(tmp_path / "other.journal", made.fake.monitor.config)
     window.view.navigator.open_file(replay)
     await visit(window, incident)
-    header, story = window.panels.header, window.view.description
+    header, fake = window.panels.header, window.view.description
     assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
     assert header.pause.text() == "Close recording", "the live cluster is another one"
-    assert story is not None
-    assert "Resolved" not in story.period
-    assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
+    assert fake is not None
+    assert "Resolved" not in fake.period
+    assert fake.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
     press(window, "Esc")
     assert (window.view.source, window.view.description) == (replay, None)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
-async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: Story) -> None:
+async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: FakeCluster) -> None:
     before = window.view.live
     assert before is not None
     show(window.view, live.monitor)
@@ -204,7 +202,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 
 
 @pytest.mark.slow
-async def test_new_incident_is_listed_while_a_past_one_is_shown(window: MainWindow, past: SimulatedStory) -> None:
+async def test_new_incident_is_listed_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
     await past.fault(Stop(past.leader))
@@ -217,11 +215,11 @@ async def test_new_incident_is_listed_while_a_past_one_is_shown(window: MainWind
 @pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
     made, incident = await cut_off(None)
-    show(window.view, made.story.monitor)
+    show(window.view, made.fake.monitor)
     QApplication.processEvents()
     charts = window.panels.charts
     updated = QSignalSpy(charts.updated)
     window.view.navigator.open_incident(incident)
     QApplication.sendPostedEvents()
     assert updated.count() == 1
-    assert [one.graph for one in charts.drawn] == charts.graphs
+    assert [item.graph for item in charts.drawn] == charts.graphs

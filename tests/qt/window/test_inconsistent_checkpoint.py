@@ -5,9 +5,7 @@ import pytest
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.mutations import SOURCES, mutated, real
 from tests.core.cluster.test_inconsistent_checkpoint import relayed
-from tests.qt.scene import show
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+from tests.support.fakes import show
 
 
 @pytest.mark.slow

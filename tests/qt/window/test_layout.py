@@ -19,7 +19,7 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
@@ -91,7 +91,9 @@ async def test_node10_comes_after_node9(qapp: QApplication) -> None:
         assert [tile.tile.node for tile in tiles] == names
 
 
-async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(live: Story, hidden_window: MainWindow) -> None:
+async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
+    live: FakeCluster, hidden_window: MainWindow
+) -> None:
     window = hidden_window
     show(window.view, live.monitor)
     window.show()

@@ -29,18 +29,16 @@ from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.graphs.driver import stack
-from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, fill, press
 from tests.qt.window.steps import click_event, loaded, manage
+from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.fold_driver import STOPPED
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 def open_dialog(window: MainWindow) -> ConnectDialog | None:
@@ -178,7 +176,7 @@ async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, ho
 
 
 async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_in(
-    watching: MainWindow, live: Story, host: FakeHost
+    watching: MainWindow, live: FakeCluster, host: FakeHost
 ) -> None:
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
@@ -193,9 +191,9 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 
 @pytest.mark.slow
 async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost) -> None:
-    story = follower()
-    story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
-    window.view.navigator.show(host.open(story))
+    fake = follower()
+    fake.monitor.config = replace(fake.monitor.config, allows_plain_text=True)
+    window.view.navigator.show(host.open(fake))
     banner = window.panels.banner
     fill(banner.addresses, "ftp://x")
     click(banner.add)
@@ -211,14 +209,14 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
 # Watching
 
 
-async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: Story) -> None:
+async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: FakeCluster) -> None:
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
     live.status("node3", leader="node2", term=5)
     await until(lambda: watching.panels.nodes.tiles["node2"].tile.state == "Leader")
 
 
-async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: Story) -> None:
+async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 5)
     live.now_s += 30
@@ -228,8 +226,8 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
     assert live.monitor.reconnects == 1
 
 
-async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: Story) -> None:
-    other = Story()
+async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: FakeCluster) -> None:
+    other = FakeCluster()
     other.phase("node1", Phase.CONNECTING)
     show(watching.view, other.monitor)
     await until(lambda: watching.panels.header.live.text() == "Connecting")
@@ -239,7 +237,7 @@ async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live:
 
 
 async def test_the_demo_panel_is_there_for_our_own_gateway_only(
-    watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
+    watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
     assert not watching.panels.demo.isVisible()
     show(watching.view, live.monitor, demo)
@@ -252,7 +250,7 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 # Hold
 
 
-async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: Story) -> None:
+async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: FakeCluster) -> None:
     press(watching, "Ctrl+P")
     assert watching.panels.header.pause.text() == "Go live"
     live.now_s += 10
@@ -265,7 +263,7 @@ async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, 
     assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
 
 
-def stop_all(live: Story) -> None:
+def stop_all(live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.frame(node, "error", STOPPED)
     live.now_s += 2
@@ -281,7 +279,7 @@ def turn_wheel(widget: QWidget, notches: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
-async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: Story, held: str) -> None:
+async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: FakeCluster, held: str) -> None:
     panels, timeline = watching.panels, watching.panels.timeline
     for number in range(40):
         live.now_s += 0.1
@@ -310,7 +308,7 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
         await until(lambda: any(row.incident for row in timeline.page.rows))
 
 
-async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: Story) -> None:
+async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: FakeCluster) -> None:
     header = watching.panels.header
     click(header.pause)
     stop_all(live)
@@ -340,18 +338,18 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
 
 
 async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: MainWindow) -> None:
-    story = Story(environment="")
-    story.go_live()
-    show(window.view, story.monitor)
+    fake = FakeCluster(environment="")
+    fake.go_live()
+    show(window.view, fake.monitor)
     assert window.panels.header.badge.text() == ""
     text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
-    story.see(Observation("node1", 1, story.now_ns, Kind.FRAME, text))
+    fake.see(Observation("node1", 1, fake.now_ns, Kind.FRAME, text))
     window.pacer.refresh()
     assert window.panels.header.badge.text() == "DEMO"
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story) -> None:
+async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: FakeCluster) -> None:
     await click_event(watching, live.monitor.log.first)
     assert watching.panels.inspector.shown is live.monitor.log[live.monitor.log.first]
 
@@ -381,7 +379,7 @@ async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host:
 
 
 async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
-    window: MainWindow, host: FakeHost, live: Story
+    window: MainWindow, host: FakeHost, live: FakeCluster
 ) -> None:
     host.settings.put(("window", "times"), "local")
     text = host.settings.file.path.read_text("utf-8")
@@ -426,7 +424,7 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
 
 
 async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
-    watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
+    watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
     show(watching.view, live.monitor, demo)
     assert nameless(watching) == []
@@ -441,7 +439,7 @@ async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: Ma
     assert len({action.id for action in actions}) == len(actions) > 30
     keys = [keys for action in actions if action.keys for keys in action.keys.split("; ")]
     assert len(keys) == len(set(keys)) > 10
-    assert keys == [QKeySequence(one).toString(QKeySequence.SequenceFormat.PortableText) for one in keys]
+    assert keys == [QKeySequence(key).toString(QKeySequence.SequenceFormat.PortableText) for key in keys]
 
 
 async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) -> None:
@@ -453,7 +451,7 @@ async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) ->
 
 @pytest.mark.slow
 async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
-    watching: MainWindow, host: FakeHost, live: Story, settings: QSettings
+    watching: MainWindow, host: FakeHost, live: FakeCluster, settings: QSettings
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     show(watching.view, live.monitor)
@@ -464,7 +462,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     offered = {entry.id for entry in entries}
     assert offered > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {"palette.open"}
     assert entries[0].id == "view.hold"  # what Enter by chance would do
-    assert next(one.keys for one in entries if one.id == "view.live") == shown_keys("Ctrl+L")
+    assert next(entry.keys for entry in entries if entry.id == "view.live") == shown_keys("Ctrl+L")
     QTest.keyClicks(palette.field, "node2")
     QTest.keyClick(palette.field, Qt.Key.Key_Return)
     assert watching.view.node == "node2"
@@ -497,7 +495,6 @@ async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow) -> 
 
 
 @pytest.mark.slow
-@pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
     choose_action(watching.commands["settings.show"])
     ShortcutsDialog(watching.commands, watching).show()  # the first dialog keeps the user from the menu
@@ -508,7 +505,7 @@ async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
 
 
 async def test_deleted_window_leaks_nothing(
-    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: FakeCluster
 ) -> None:
     async with main_window(host, qapp, settings) as window:
         window.show()

@@ -3,11 +3,11 @@
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
 
 
-async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: Story) -> None:
-    panels, other = watching.panels, Story("http://127.0.0.1:9090", name="Other")
+async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: FakeCluster) -> None:
+    panels, other = watching.panels, FakeCluster("http://127.0.0.1:9090", name="Other")
     other.go_live()
     watching.view.open_node("node2")
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))

@@ -11,8 +11,8 @@ from PySide6.QtWidgets import QDialog, QMessageBox, QSplitter
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import Story, show
 from tests.qt.user import choose_action, press
+from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
 
@@ -69,7 +69,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
 
 
 @pytest.mark.slow
-async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
+async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
     show(watching.view, live.monitor)
     choose_action(watching.commands["clusters.all"])

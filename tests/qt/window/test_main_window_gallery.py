@@ -26,7 +26,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.tools.gallery.panels import SHOWN
 
 ROOT: Final = Path(__file__).parents[3]
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+pytestmark = pytest.mark.slow
 
 
 def load_every_module() -> None:

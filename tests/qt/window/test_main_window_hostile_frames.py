@@ -10,9 +10,9 @@ import pytest
 
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.sources.helios.captured import captured_frames
-from tests.examples import IS_FUZZING
-from tests.qt.scene import Story, show
+from tests.support.captured_frames import captured_frames
+from tests.support.examples import IS_FUZZING
+from tests.support.fakes import FakeCluster, show
 
 pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
 
@@ -39,27 +39,27 @@ def spoiled(message: Any, rng: random.Random) -> Any:
 @pytest.mark.fuzz
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
 async def test_hostile_messages_do_not_break_any_panel(
-    seed: int, story: Story, captures: Path, hidden_window: MainWindow
+    seed: int, fake: FakeCluster, captures: Path, hidden_window: MainWindow
 ) -> None:
     rng = random.Random(seed)
     by_type: dict[str, list[Any]] = {}
     for raw in captured_frames(captures):
         frame = json.loads(raw)
         by_type.setdefault(frame["type"], []).append(frame.get("data"))
-    story.go_live()
+    fake.go_live()
     window = hidden_window
     window.resize(1500, 1000)
     window.show()
-    show(window.view, story.monitor)
+    show(window.view, fake.monitor)
     graphs, timeline = window.panels.charts, window.panels.timeline
     timeline.header.chips.choose(*RowKind)
     for step in range(30):
-        story.now_s += 1
+        fake.now_s += 1
         for kind, message in by_type.items():
-            story.frame(f"node{rng.randint(1, 3)}", kind, spoiled(rng.choice(message), rng))
-        story.tick()
+            fake.frame(f"node{rng.randint(1, 3)}", kind, spoiled(rng.choice(message), rng))
+        fake.tick()
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
             window.pacer.refresh()
-            window.panels.inspector.show_event(story.monitor.log.end - 1)
+            window.panels.inspector.show_event(fake.monitor.log.end - 1)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window

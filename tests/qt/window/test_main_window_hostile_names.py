@@ -9,27 +9,26 @@ from PySide6.QtWidgets import QAbstractItemView, QLabel, QWidget
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import Story, show
 from tests.qt.user import choose_action, click_row
 from tests.qt.window.steps import loaded
+from tests.support.fakes import FakeCluster, show
 
 PICTURE = "<img src='//host/share/a.png'>"
 NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
-def report_all(story: Story) -> None:
+def report_all(fake: FakeCluster) -> None:
     """Let a gateway use the name wherever it can: for nodes, types of messages and metrics."""
     gateway = "127.0.0.1:8080"
     for phase in (Phase.SYNCING, Phase.LIVE):
-        story.phase(gateway, phase)
+        fake.phase(gateway, phase)
     for beat in range(4):
-        story.now_s += 5
+        fake.now_s += 5
         leader = {"node_id": NODES[0], "state": "Leader", "term": 4, "leader": NODES[0], "peers": NODES[1:]}
-        story.frame(gateway, "status", {**leader, "commit_index": 100 + beat, "last_applied": 100 + beat})
-        story.frame(gateway, "custom_metrics", {"counters": {PICTURE: beat}, "gauges": {f"{PICTURE}g": beat}})
-        story.frame(gateway, PICTURE, {})
-        story.tick()
+        fake.frame(gateway, "status", {**leader, "commit_index": 100 + beat, "last_applied": 100 + beat})
+        fake.frame(gateway, "custom_metrics", {"counters": {PICTURE: beat}, "gauges": {f"{PICTURE}g": beat}})
+        fake.frame(gateway, PICTURE, {})
+        fake.tick()
 
 
 def as_markup(window: QWidget) -> Iterator[str]:
@@ -47,9 +46,9 @@ def as_markup(window: QWidget) -> Iterator[str]:
 
 
 @pytest.mark.slow
-async def test_no_name_is_taken_for_markup(story: Story, window: MainWindow) -> None:
-    show(window.view, story.monitor)
-    report_all(story)
+async def test_no_name_is_taken_for_markup(fake: FakeCluster, window: MainWindow) -> None:
+    show(window.view, fake.monitor)
+    report_all(fake)
     graphs, timeline = window.panels.charts, window.panels.timeline
     timeline.header.chips.choose(*RowKind)
     await loaded(window)

@@ -8,14 +8,13 @@ import pytest
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.qt.scene import show
 from tests.qt.user import click
+from tests.support.fakes import show
 from tests.support.monitors import demo_client, demo_config, live_monitor
 from tests.support.waiting import until
 
 
 @pytest.mark.slow
-@pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
     async with embedded_gateway(seed=4, speed=5) as gateway:
         demo = demo_client(gateway)

@@ -12,12 +12,10 @@ from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.export.reported import read_page, report
 from tests.fixtures.journals.hostile import make
 from tests.qt.user import choose_action
+from tests.support.reports import read_page, report
 from tests.support.waiting import until
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 Open = Callable[[Path], Awaitable[Replay]]
 
@@ -67,7 +65,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     await show(path)
     choose_action(window.commands["recording.report"])
     (dialog,) = window.findChildren(SaveDialog)
-    assert [one.text() for one in dialog.spans.buttons() if one.isChecked()] == ["Everything recorded"]
+    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["Everything recorded"]
     target = tmp_path / "window.html"
     dialog.path.setText(str(target))
     dialog.start()

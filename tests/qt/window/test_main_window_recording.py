@@ -8,11 +8,9 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
-from tests.qt.recordings import journal, written
-from tests.qt.scene import NS, SpyMonitor, Story, show
 from tests.qt.user import click
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+from tests.support.fakes import NS, FakeCluster, SpyMonitor, show
+from tests.support.recordings import journal, written
 
 
 class RecordingMonitor(SpyMonitor):
@@ -32,21 +30,23 @@ class RecordingMonitor(SpyMonitor):
 
 
 def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
-    monitor = RecordingMonitor(Story().monitor.config, lambda: 1_700_000_000 * NS)
+    monitor = RecordingMonitor(FakeCluster().monitor.config, lambda: 1_700_000_000 * NS)
     monitor.status = status
     return monitor
 
 
 @pytest.mark.slow
 async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path) -> None:
-    story = await journal(tmp_path / "demo.journal")
-    await written(story)
-    show(window.view, story.monitor)
+    fake = await journal(tmp_path / "demo.journal")
+    await written(fake)
+    show(window.view, fake.monitor)
     assert window.panels.header.live.toolTip().endswith(f"kB recorded in {tmp_path / 'demo.journal'}")
-    await story.monitor.close_recording()
+    await fake.monitor.close_recording()
 
 
-async def test_live_in_the_header_opens_the_node_with_the_worst_connection(window: MainWindow, live: Story) -> None:
+async def test_live_in_the_header_opens_the_node_with_the_worst_connection(
+    window: MainWindow, live: FakeCluster
+) -> None:
     show(window.view, live.monitor)
     click(window.panels.header.live)
     assert window.view.node == "node1"

@@ -8,17 +8,15 @@ from PySide6.QtCore import QSettings, QSize
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story, show
 from tests.qt.user import choose_action
+from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.window import main_window
-
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 async def test_window_is_as_it_was_after_any_sequence_of_steps(
-    seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, live: Story
+    seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, live: FakeCluster
 ) -> None:
     rng, expected = random.Random(seed), None
     steps: list[Callable[[MainWindow], object]] = [

@@ -1,19 +1,16 @@
 """Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
 
-import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QTableView
 
 from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import Story, show
+from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-
-async def test_tab_order_is_the_reading_order(live: Story, hidden_window: MainWindow) -> None:
+async def test_tab_order_is_the_reading_order(live: FakeCluster, hidden_window: MainWindow) -> None:
     window = hidden_window
     window.resize(1280, 800)
     window.show()
@@ -38,7 +35,7 @@ async def test_tab_order_is_the_reading_order(live: Story, hidden_window: MainWi
     assert QApplication.focusWidget() is stops[-1]
 
 
-async def test_graphs_can_be_read_as_a_table(recorded: Story, hidden_window: MainWindow) -> None:
+async def test_graphs_can_be_read_as_a_table(recorded: FakeCluster, hidden_window: MainWindow) -> None:
     window = hidden_window
     window.resize(1280, 1000)
     window.show()

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import store
-from tests.qt.scene import Story
+from tests.support.fakes import FakeCluster
 
 ROOT = Path(__file__).parents[3]
 BODY = """
@@ -45,15 +45,15 @@ from helios_desktop.core.sources.helios.subscription import decode_request, subs
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_gateway.http.asyncapi import asyncapi_document
-from tests.core.timeline.timelines import rows_of
-from tests.qt.scene import Story, view_of
+from tests.support.timelines import rows_of
+from tests.support.fakes import FakeCluster, view_of
 from tests.qt.user import click
 
-app, story = QApplication([]), Story()
-story.go_live()
-story.frame("node1", "compaction", {"entries": 12})
-monitor, timeline = story.monitor, Timeline(None)
-timeline.update(LiveFeed().take(monitor.log, monitor.state, story.now_ns))
+app, fake = QApplication([]), FakeCluster()
+fake.go_live()
+fake.frame("node1", "compaction", {"entries": 12})
+monitor, timeline = fake.monitor, Timeline(None)
+timeline.update(LiveFeed().take(monitor.log, monitor.state, fake.now_ns))
 (row,) = [row for row in rows_of(timeline) if row.type == "compaction"]
 assert "12 entries compacted" in row.text and row.severity.name == "WARNING", row
 body = monitor.log[row.event].body
@@ -61,7 +61,7 @@ assert restore_fact(store_fact(body)) == body
 assert "compaction" in asyncapi_document("1")["components"]["messages"]
 
 assert Topic.COMPACTIONS in decode_request(subscribe_frame(monitor.topics)).topics
-button = SubscriptionsButton(view_of(story))
+button = SubscriptionsButton(view_of(fake))
 button.open()
 switch = button.popover.switches[Topic.COMPACTIONS]
 assert (switch.accessibleName(), switch.isChecked()) == ("Compactions", True)
@@ -82,7 +82,7 @@ def edit(path: Path, old: str, new: str) -> None:
 
 
 @pytest.mark.slow
-def test_declared_type_is_decoded_listed_subscribed_and_switched_off(tmp_path: Path, live: Story) -> None:
+def test_declared_type_is_decoded_listed_subscribed_and_switched_off(tmp_path: Path, live: FakeCluster) -> None:
     model = shutil.copytree(ROOT / "helios_desktop", tmp_path / "helios_desktop") / "core/model"
     edit(model / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
     edit(model / "topics.py", "\n\nALL_TOPICS", '\n    COMPACTIONS = "compactions"\n\nALL_TOPICS')

@@ -11,9 +11,9 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.wording.tile_text import TileValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
-from tests.qt.scene import Story, show
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
+from tests.support.fakes import FakeCluster, show
 
 
 @pytest.fixture
@@ -32,7 +32,9 @@ def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
     return made
 
 
-def test_leader_has_no_time_if_its_election_was_not_seen(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+def test_leader_has_no_time_if_its_election_was_not_seen(
+    nodes: NodeTiles, view: ViewContext, live: FakeCluster
+) -> None:
     show(view, live.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
@@ -46,12 +48,12 @@ def test_leader_has_no_time_if_its_election_was_not_seen(nodes: NodeTiles, view:
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeTiles, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(60)
     leader = made.leader
     await made.fault(Stop(leader) if fault is Stop else Partition((leader,)))
     await made.run(30)
-    show(view, made.story.monitor)
+    show(view, made.fake.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
     first, second = nodes.tiles[leader], nodes.tiles[made.leader]
@@ -62,17 +64,19 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
     assert ("Uptime —" in first.tile.text) is (fault is Stop)
     for node in nodes.tiles:
-        made.story.sent_subscribe(node, frozenset())
+        made.fake.sent_subscribe(node, frozenset())
     for _second in range(42):
-        made.story.now_s += 1
-        made.story.tick()
-    show(view, made.story.monitor)
+        made.fake.now_s += 1
+        made.fake.tick()
+    show(view, made.fake.monitor)
     nodes.refresh()
     assert first.tile.state == ("was unreachable" if fault is Stop else "was partitioned")
     assert second.tile.state == "was leader"
 
 
-def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+def test_old_reports_show_the_last_known_role_and_their_age(
+    nodes: NodeTiles, view: ViewContext, live: FakeCluster
+) -> None:
     for _second in range(42):
         live.now_s += 1
         live.tick()
@@ -83,7 +87,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
     assert (tile.note, tile.values[0]) == ("42\xa0s ago", TileValue("Term", "4", is_old=True))
 
 
-def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     nodes.refresh()
     tile = nodes.tiles["node2"]
@@ -94,18 +98,18 @@ def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: Vi
 
 
 def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext) -> None:
-    made = SimulatedStory(nodes=9)
-    show(view, made.story.monitor)
+    made = SimulatedFake(nodes=9)
+    show(view, made.fake.monitor)
     nodes.refresh()
     QApplication.processEvents()
     places = [tile.geometry() for tile in nodes.tiles.values()]
     assert len(places) == 9
-    assert not any(one.intersects(other) for at, one in enumerate(places) for other in places[at + 1 :])
+    assert not any(place.intersects(other) for at, place in enumerate(places) for other in places[at + 1 :])
     assert max(place.bottom() for place in places) < nodes.height()
 
 
 def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
-    qtbot: QtBot, nodes: NodeTiles, view: ViewContext, live: Story
+    qtbot: QtBot, nodes: NodeTiles, view: ViewContext, live: FakeCluster
 ) -> None:
     show(view, live.monitor)
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
@@ -121,7 +125,7 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
 
 @pytest.mark.slow
 async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(31)
     node = made.leader
     await made.fault(Stop(node))
@@ -129,5 +133,5 @@ async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
     await made.fault(Start(node))
     for _second in range(12):
         await made.run(1)
-        state = made.story.monitor.state
+        state = made.fake.monitor.state
         assert state.health.members[node].is_lost or (state.nodes[node].uptime_ns or 0) <= 13 * 10**9

@@ -6,15 +6,15 @@ from PySide6.QtTest import QTest
 
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
-from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click
+from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-async def window(host: FakeHost, live: Story, hidden_window: MainWindow) -> MainWindow:
+async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
     """Give a window that shows a live demo."""
     opened = host.open(live)
     opened.demo = FakeDemo()
@@ -67,7 +67,7 @@ async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -
     assert window.panels.side.isHidden()
 
 
-async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Story) -> None:
+async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: FakeCluster) -> None:
     live.now_s += 1
     live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     live.now_s += 2
@@ -122,7 +122,7 @@ async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: Ma
     assert panels.timeline.isVisible()
 
 
-async def test_faults_are_offered_only_for_the_demo(window: MainWindow, host: FakeHost, live: Story) -> None:
+async def test_faults_are_offered_only_for_the_demo(window: MainWindow, host: FakeHost, live: FakeCluster) -> None:
     action = window.commands["panel.demo"]
     assert action.isEnabled()
     show(window.view, live.monitor)

@@ -17,12 +17,12 @@ from helios_desktop.qt.graphs.time_range import EVERYTHING
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
-from tests.qt.recordings import begin, go_on, written
-from tests.qt.scene import NS, START_S, Story, show
 from tests.qt.window.steps import loaded
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.recordings import begin, go_on, written
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.qt_log_ignore("propagateSizeHints", extend=True), pytest.mark.slow]
+pytestmark = pytest.mark.slow
 SPIKE_S = START_S + 35.25
 
 
@@ -33,21 +33,21 @@ async def window(hidden_window: MainWindow) -> MainWindow:
     return hidden_window
 
 
-def send_as_the_guide(story: Story, periods: int) -> None:
-    story.phase("node1", Phase.SYNCING)
-    story.phase("node1", Phase.LIVE)
+def send_as_the_guide(fake: FakeCluster, periods: int) -> None:
+    fake.phase("node1", Phase.SYNCING)
+    fake.phase("node1", Phase.LIVE)
     for period in range(periods):
-        go_on(story, 5, nodes=("node1",))
-        story.now_s += 0.25
-        stats = {"count": 9, "avg_value_ms": 900.25 if story.now_s == SPIKE_S else 2 + period % 3}
+        go_on(fake, 5, nodes=("node1",))
+        fake.now_s += 0.25
+        stats = {"count": 9, "avg_value_ms": 900.25 if fake.now_s == SPIKE_S else 2 + period % 3}
         stats |= {"min_value_ms": 1, "max_value_ms": 1_800}
         vote = stats | {"avg_value_ms": 77 if period == 2 else 1}
-        story.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": vote}})
-        story.now_s -= 0.25
+        fake.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": vote}})
+        fake.now_s -= 0.25
 
 
 @pytest.fixture
-async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[Story]:
+async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Show everything of a live cluster that had a spike yesterday."""
     yesterday = await begin(tmp_path / "guide.journal")
     send_as_the_guide(yesterday, 14)
@@ -72,7 +72,7 @@ async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int
     return inspector.text.plain_text
 
 
-async def test_everything_has_each_message_once(window: MainWindow, two_days: Story) -> None:
+async def test_everything_has_each_message_once(window: MainWindow, two_days: FakeCluster) -> None:
     charts = window.panels.charts
     for _step in range(6):
         charts.redraw()
@@ -83,7 +83,7 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: St
         two_days.now_s += 37
 
 
-async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: Story) -> None:
+async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: FakeCluster) -> None:
     charts, timeline = window.panels.charts, window.panels.timeline
     spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
     user.point(charts, spike)
@@ -111,7 +111,7 @@ async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWin
     assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]
 
 
-async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: Story) -> None:
+async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: FakeCluster) -> None:
     run(live, 5)
     live.now_s += 0.5
     latency_report(live, 404.5)
@@ -122,10 +122,10 @@ async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow,
 
 
 async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
-    window: MainWindow, tmp_path: Path, story: Story
+    window: MainWindow, tmp_path: Path, fake: FakeCluster
 ) -> None:
     write_example(tmp_path / "example.journal")
-    show(window.view, await open_replay(tmp_path / "example.journal", story.monitor.config))
+    show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config))
     charts = window.panels.charts
     charts.range.follow(EVERYTHING)
     await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")

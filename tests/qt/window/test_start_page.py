@@ -11,10 +11,10 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import journal
-from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import manage
+from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.recordings import journal
 from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
@@ -85,7 +85,7 @@ async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: Fa
 
 
 @pytest.mark.slow
-async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
+async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: FakeCluster) -> None:
     show(window.view, live.monitor)
     for go_back in (partial(click, window.start_page.back), partial(press, window, "Esc")):
         choose_action(window.commands["clusters.manage"])
@@ -100,8 +100,8 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
     path = host.journal_of(PROD)
     path.parent.mkdir(parents=True)
-    story = await journal(path)
-    await story.monitor.close_recording()
+    fake = await journal(path)
+    await fake.monitor.close_recording()
     save(window, host, PROD, STAGE)
     recorded, other = window.start_page.saved_clusters
     assert (
@@ -121,7 +121,7 @@ async def test_recent_recordings_are_listed_and_open_again(
     add_recording(settings, tmp_path / "gone.helios", 1)
     add_recording(settings, path, 2)
     add_recording(settings, path, 3)
-    assert [(one.path.name, one.used_ns) for one in recent_recordings(settings)] == [
+    assert [(recording.path.name, recording.used_ns) for recording in recent_recordings(settings)] == [
         ("example.helios", 3),
         ("gone.helios", 1),
     ]
@@ -134,7 +134,7 @@ async def test_recent_recordings_are_listed_and_open_again(
 
 @pytest.mark.slow
 async def test_start_page_lists_what_was_recorded_of_the_last_demo(
-    window: MainWindow, host: FakeHost, recorded: Story
+    window: MainWindow, host: FakeHost, recorded: FakeCluster
 ) -> None:
     show(window.view, recorded.monitor, FakeDemo())
     show(window.view, None)

@@ -20,10 +20,10 @@ from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.subscriptions import traffic_text
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.real_cluster import RealCluster
-from tests.qt.scene import Story, view_of
-from tests.qt.simulated import SimulatedStory
+from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
+from tests.support.captured_cluster import RealCluster
+from tests.support.fakes import FakeCluster, view_of
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
@@ -35,7 +35,7 @@ def header_of(qtbot: QtBot, view: ViewContext) -> Header:
     return header
 
 
-def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot, live: Story) -> None:
+def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot, live: FakeCluster) -> None:
     header = header_of(qtbot, view_of(live))
     click(header.subscriptions)
     popover = header.subscriptions.popover
@@ -53,7 +53,9 @@ def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot,
 
 
 @pytest.mark.parametrize("by_keyboard", [False, True])
-def test_first_switch_has_a_focus_ring_only_for_the_keyboard(qtbot: QtBot, live: Story, by_keyboard: bool) -> None:
+def test_first_switch_has_a_focus_ring_only_for_the_keyboard(
+    qtbot: QtBot, live: FakeCluster, by_keyboard: bool
+) -> None:
     header = header_of(qtbot, view_of(live))
     header.setAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange, by_keyboard)
     click(header.subscriptions)
@@ -63,7 +65,7 @@ def test_first_switch_has_a_focus_ring_only_for_the_keyboard(qtbot: QtBot, live:
     header.subscriptions.popover.close()
 
 
-def test_button_keeps_no_stale_highlight_behind_the_popover(qtbot: QtBot, live: Story) -> None:
+def test_button_keeps_no_stale_highlight_behind_the_popover(qtbot: QtBot, live: FakeCluster) -> None:
     header = header_of(qtbot, view_of(live))
     button = header.subscriptions
 
@@ -80,12 +82,12 @@ def test_button_keeps_no_stale_highlight_behind_the_popover(qtbot: QtBot, live: 
     assert on_screen() == plain
 
 
-def test_etcd_has_no_subscriptions(qtbot: QtBot, story: Story) -> None:
-    story.phase("10.0.0.1:2379", Phase.CONNECTING, source="etcd")
-    assert header_of(qtbot, view_of(story)).subscriptions.isHidden()
+def test_etcd_has_no_subscriptions(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.phase("10.0.0.1:2379", Phase.CONNECTING, source="etcd")
+    assert header_of(qtbot, view_of(fake)).subscriptions.isHidden()
 
 
-def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot, live: Story) -> None:
+def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot, live: FakeCluster) -> None:
     live.monitor.feed = RelayedFeed(live.monitor)
     header = header_of(qtbot, view_of(live))
     click(header.subscriptions)
@@ -96,7 +98,7 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
     cluster = RealCluster("node-3")
     cluster.open()
     cluster.run(18)
-    state, now_ns = cluster.story.monitor.state, cluster.story.now_ns
+    state, now_ns = cluster.fake.monitor.state, cluster.fake.now_ns
     assert traffic_text(state, Topic.LATENCY, now_ns) == "last 1\xa0s ago"
     assert traffic_text(state, Topic.STATUS, now_ns).endswith(" per minute")
     assert traffic_text(state, Topic.PEER_CHANGES, now_ns) == "no messages yet"
@@ -105,8 +107,8 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("topic", Topic)
 async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
-    made = SimulatedStory()
-    monitor = made.story.monitor
+    made = SimulatedFake()
+    monitor = made.fake.monitor
     await made.run(20)
     first, follower = monitor.log.end, next(node for node in monitor.state.members if node != made.leader)
     alerts = Alerts()
@@ -115,8 +117,8 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
         for _second in range(20):
             await made.run(1)
             assert monitor.state.health.level is Health.HEALTHY or topic is Topic.STATUS
-            assert connection_summary(monitor.state, made.story.now_ns).text == "Live"
-            alerts, began = check_alerts(alerts, find_conditions(monitor.state), made.story.now_ns)
+            assert connection_summary(monitor.state, made.fake.now_ns).text == "Live"
+            alerts, began = check_alerts(alerts, find_conditions(monitor.state), made.fake.now_ns)
             assert not began
     state = monitor.state
     assert (state.health.level, state.gaps, state.blind_spans, state.recent_findings) == (Health.HEALTHY, (), (), ())
@@ -132,11 +134,11 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
 
 
 async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_again(qtbot: QtBot) -> None:
-    made = SimulatedStory()
+    made = SimulatedFake()
     await made.run(10)
-    leader, monitor = made.leader, made.story.monitor
+    leader, monitor = made.leader, made.fake.monitor
     made.subscribe(ALL_TOPICS - {Topic.STATUS})
-    header = header_of(qtbot, view_of(made.story))
+    header = header_of(qtbot, view_of(made.fake))
     assert header.headline == ("Status is turned off", "", "Health is unknown until you turn it on.")
     await made.fault(Stop(leader))
     await made.run(15)

@@ -13,9 +13,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.connection_text import connection_summary
-from tests.core.cluster.scene import START_S
-from tests.qt.real_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
-from tests.qt.scene import Story
+from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
+from tests.support.fakes import FakeCluster
+from tests.support.fold_driver import START_S
 
 ONE = GATEWAYS["node-1"]
 GRAPHS = {graph.key: graph for graph in standard_graphs()}
@@ -23,12 +23,12 @@ latency_absence, commit_absence = (partial(graph_absence, GRAPHS[key]) for key i
 
 
 @pytest.fixture
-def silent() -> Story:
+def silent() -> FakeCluster:
     """Return one gateway that answers pings and sends no status."""
     cluster = RealCluster("node-1")
     cluster.open()
-    answer_pings(cluster.story, 13)
-    return cluster.story
+    answer_pings(cluster.fake, 13)
+    return cluster.fake
 
 
 @pytest.fixture
@@ -36,62 +36,62 @@ def polled() -> RealCluster:
     """Return a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
     cluster = RealCluster("node-3")
     cluster.polled = frozenset({"node-3"})
-    story = cluster.story
-    story.phase(GATEWAYS["node-3"], Phase.CONNECTING)
-    story.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail="HTTP 426: Upgrade Required")
+    fake = cluster.fake
+    fake.phase(GATEWAYS["node-3"], Phase.CONNECTING)
+    fake.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail="HTTP 426: Upgrade Required")
     cluster.run(12)
     return cluster
 
 
-def answer_pings(story: Story, seconds: int) -> None:
+def answer_pings(fake: FakeCluster, seconds: int) -> None:
     for _second in range(seconds):
-        story.now_s += 1
-        story.tick()
-        pong(story, ONE)
+        fake.now_s += 1
+        fake.tick()
+        pong(fake, ONE)
 
 
-def words(story: Story) -> tuple[Health, str]:
-    stands = connection_summary(story.monitor.state, story.now_ns)
+def words(fake: FakeCluster) -> tuple[Health, str]:
+    stands = connection_summary(fake.monitor.state, fake.now_ns)
     return stands.level, stands.text
 
 
 # In the top bar
 
 
-def test_disabled_raft_is_shown_as_soon_as_rest_reports_it(silent: Story) -> None:
+def test_disabled_raft_is_shown_as_soon_as_rest_reports_it(silent: FakeCluster) -> None:
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
     assert words(silent) == (Health.DEGRADED, "Connected, Raft not enabled")
 
 
-def test_pongs_without_a_status_are_no_status(silent: Story) -> None:
+def test_pongs_without_a_status_are_no_status(silent: FakeCluster) -> None:
     assert words(silent) == (Health.DEGRADED, "Connected, no status")
 
 
-def test_status_over_rest_is_live_and_labelled(silent: Story) -> None:
+def test_status_over_rest_is_live_and_labelled(silent: FakeCluster) -> None:
     cluster = RealCluster("node-1")
     silent.rest(ONE, RestCall.STATUS, _text_of(cluster))
     assert words(silent) == (Health.DEGRADED, "Live, status over REST")
 
 
-def test_connection_without_pongs_is_stale(silent: Story) -> None:
+def test_connection_without_pongs_is_stale(silent: FakeCluster) -> None:
     silent.now_s += STALE_AFTER_NS / NS + 1
     assert words(silent) == (Health.DEGRADED, "Stale")
 
 
 def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
-    story = polled.story
-    assert words(story) == (Health.DEGRADED, "Polling over REST, 2\xa0s ago")
-    story.now_s += 20
-    assert words(story) == (Health.DEGRADED, "Polling over REST, stale: 22\xa0s ago")
+    fake = polled.fake
+    assert words(fake) == (Health.DEGRADED, "Polling over REST, 2\xa0s ago")
+    fake.now_s += 20
+    assert words(fake) == (Health.DEGRADED, "Polling over REST, stale: 22\xa0s ago")
 
 
 def test_each_connection_phase_says_what_it_waits_for() -> None:
     cluster = RealCluster("node-1")
-    story = cluster.story
+    fake = cluster.fake
     seen = []
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
-        story.phase(ONE, phase)
-        seen.append((words(story)[1], commit_absence(story.monitor.state, story.now_ns)))
+        fake.phase(ONE, phase)
+        seen.append((words(fake)[1], commit_absence(fake.monitor.state, fake.now_ns)))
     cluster.status("node-1")
     assert seen == [
         ("Authenticating", "No data yet: connecting."),
@@ -102,16 +102,16 @@ def test_each_connection_phase_says_what_it_waits_for() -> None:
             f"Connected to {ONE}. Waiting for the first status (one every 5\xa0s).",
         ),
     ]
-    assert words(story) == (Health.HEALTHY, "Live")
+    assert words(fake) == (Health.HEALTHY, "Live")
 
 
 def test_only_what_is_live_counts_as_live() -> None:
     cluster = RealCluster()
     cluster.open("node-1", "node-3")
     cluster.polled = frozenset({"node-2"})
-    cluster.story.phase(GATEWAYS["node-2"], Phase.POLLING, Cause.SOCKET_BLOCKED)
+    cluster.fake.phase(GATEWAYS["node-2"], Phase.POLLING, Cause.SOCKET_BLOCKED)
     cluster.run(6)
-    stands = connection_summary(cluster.story.monitor.state, cluster.story.now_ns)
+    stands = connection_summary(cluster.fake.monitor.state, cluster.fake.now_ns)
     assert stands.live_text == "2 of 3 live"
     assert stands.text.startswith("Polling over REST")
 
@@ -119,41 +119,41 @@ def test_only_what_is_live_counts_as_live() -> None:
 # In the panels
 
 
-def test_empty_graphs_explain_that_raft_is_disabled(silent: Story) -> None:
+def test_empty_graphs_explain_that_raft_is_disabled(silent: FakeCluster) -> None:
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
     state, now_ns = silent.monitor.state, silent.now_ns
     why = f"Connected, but Raft is not enabled on {ONE}. Connect to another gateway."
     assert (latency_absence(state, now_ns), commit_absence(state, now_ns)) == (why, why)
 
 
-def test_a_gateway_without_a_status_points_at_its_log(silent: Story) -> None:
-    said = latency_absence(silent.monitor.state, silent.now_ns)
-    assert said == f"Connected, but no status received from {ONE}. Check its log."
+def test_a_gateway_without_a_status_points_at_its_log(silent: FakeCluster) -> None:
+    text = latency_absence(silent.monitor.state, silent.now_ns)
+    assert text == f"Connected, but no status received from {ONE}. Check its log."
 
 
 def test_single_follower_explains_that_only_the_leader_measures_latency() -> None:
-    story = Story(f"http://{ONE}", start_s=START_S)
-    replay(story, "steady_follower_60s_header.jsonl", ONE, 10.0)
-    said = latency_absence(story.monitor.state, story.now_ns)
-    assert "This is the gateway of node-1, a follower" in said
-    assert said.endswith("Add the gateways of the other nodes to this connection.")
-    assert words(story) == (Health.HEALTHY, "Live")
+    fake = FakeCluster(f"http://{ONE}", start_s=START_S)
+    replay(fake, "steady_follower_60s_header.jsonl", ONE, 10.0)
+    text = latency_absence(fake.monitor.state, fake.now_ns)
+    assert "This is the gateway of node-1, a follower" in text
+    assert text.endswith("Add the gateways of the other nodes to this connection.")
+    assert words(fake) == (Health.HEALTHY, "Live")
 
 
 def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
     cluster = RealCluster("node-3")
     cluster.open()
     cluster.status("node-3")
-    state = cluster.story.monitor.state
+    state = cluster.fake.monitor.state
     assert latency_absence(state, state.now_ns) == "No latency yet: waiting for node-3's gateway to send it."
 
 
 def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:
-    story = RealCluster("node-1").story
-    story.phase(ONE, Phase.CONNECTING)
-    assert latency_absence(story.monitor.state, story.now_ns) == "No data yet: connecting."
-    story.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    assert "not connected" in latency_absence(story.monitor.state, story.now_ns)
+    fake = RealCluster("node-1").fake
+    fake.phase(ONE, Phase.CONNECTING)
+    assert latency_absence(fake.monitor.state, fake.now_ns) == "No data yet: connecting."
+    fake.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    assert "not connected" in latency_absence(fake.monitor.state, fake.now_ns)
 
 
 def _text_of(cluster: RealCluster) -> str:

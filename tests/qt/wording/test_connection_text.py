@@ -10,19 +10,19 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
 from tests.core.cluster.test_foreign_checkpoint import packed
-from tests.qt.scene import NS, Story
+from tests.support.fakes import NS, FakeCluster
 
 
-def test_before_the_first_attempt_it_is_connecting(story: Story) -> None:
-    assert connection_summary(story.monitor.state, story.now_ns).text == "Connecting"
+def test_before_the_first_attempt_it_is_connecting(fake: FakeCluster) -> None:
+    assert connection_summary(fake.monitor.state, fake.now_ns).text == "Connecting"
 
 
-def test_live_connections_are_not_counted_if_all_are_live(live: Story) -> None:
+def test_live_connections_are_not_counted_if_all_are_live(live: FakeCluster) -> None:
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text, stands.live_text) == (Health.HEALTHY, "Live", "")
 
 
-def test_summary_describes_the_worst_connection_and_counts_live_ones(live: Story) -> None:
+def test_summary_describes_the_worst_connection_and_counts_live_ones(live: FakeCluster) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 4)")
@@ -36,7 +36,7 @@ def test_summary_describes_the_worst_connection_and_counts_live_ones(live: Story
     )
 
 
-def test_closed_connection_to_a_removed_member_is_ignored(live: Story) -> None:
+def test_closed_connection_to_a_removed_member_is_ignored(live: FakeCluster) -> None:
     live.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3", "peer_address": "localhost:8003"})
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
     stands = connection_summary(live.monitor.state, live.now_ns)
@@ -44,13 +44,13 @@ def test_closed_connection_to_a_removed_member_is_ignored(live: Story) -> None:
     assert "node3" not in [observer.name for observer in active_observers(live.monitor.state)]
 
 
-def test_a_member_whose_connection_was_ended_is_offline(live: Story) -> None:
+def test_a_member_whose_connection_was_ended_is_offline(live: FakeCluster) -> None:
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.text, stands.live_text) == ("Disconnected", "2 of 3 live")
 
 
-def test_reconnect_countdown_follows_the_clock(live: Story) -> None:
+def test_reconnect_countdown_follows_the_clock(live: FakeCluster) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 4 * NS)
     live.now_s += 2.5
     assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 2)"
@@ -69,14 +69,14 @@ def test_reconnect_countdown_follows_the_clock(live: Story) -> None:
         (Cause.NOT_HELIOS, "Not connected", False),
     ],
 )
-def test_rejected_connection_asks_for_user_action(live: Story, cause: Cause, text: str, asks: bool) -> None:
+def test_rejected_connection_asks_for_user_action(live: FakeCluster, cause: Cause, text: str, asks: bool) -> None:
     live.phase("node1", Phase.REJECTED, cause)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.worst is not None
     assert (stands.text, needs_sign_in(stands.worst)) == (text, asks)
 
 
-def test_a_silent_connection_turns_stale_without_any_input(live: Story) -> None:
+def test_a_silent_connection_turns_stale_without_any_input(live: FakeCluster) -> None:
     live.now_s += STALE_AFTER_NS / NS
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
     live.now_s += 1
@@ -84,7 +84,7 @@ def test_a_silent_connection_turns_stale_without_any_input(live: Story) -> None:
     assert (stands.level, stands.text) == (Health.DEGRADED, "Stale")
 
 
-def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: Story) -> None:
+def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: FakeCluster) -> None:
     for _second in range(4):
         live.now_s += 5
         live.frame("node2", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
@@ -93,7 +93,7 @@ def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: Story) 
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
 
 
-def test_any_message_prevents_staleness_if_status_is_turned_off(live: Story) -> None:
+def test_any_message_prevents_staleness_if_status_is_turned_off(live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, frozenset(Topic) - {Topic.STATUS})
     live.now_s += 30
@@ -104,7 +104,7 @@ def test_any_message_prevents_staleness_if_status_is_turned_off(live: Story) -> 
     assert connection_summary(live.monitor.state, live.now_ns).text == "Stale"
 
 
-def test_retry_ranks_like_backoff(live: Story) -> None:
+def test_retry_ranks_like_backoff(live: FakeCluster) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=2, retry_at_ns=live.now_ns + NS)
     live.phase("node2", Phase.CONNECTING, attempt=1)

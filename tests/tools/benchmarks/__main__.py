@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
 from tests.docs import performance
-from tests.e2e.etcd.cluster import ETCD
 from tests.e2e.nats.gateways import NATS_SERVER
+from tests.support.etcd.cluster import ETCD
 from tests.tools.benchmarks import (
     clusters,
     day,

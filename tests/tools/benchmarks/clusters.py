@@ -23,9 +23,9 @@ from aiohttp import ClientError, web
 from aiohttp.test_utils import TestServer
 
 from helios_desktop.core.system.tasks import in_background
-from tests.e2e.etcd.cluster import HOSTS, Cluster, EtcdError, create_certificates, free_port
 from tests.e2e.etcd.metrics_cache import cached_metrics
-from tests.programs import find_server
+from tests.support.etcd.cluster import HOSTS, Cluster, EtcdError, create_certificates, free_port
+from tests.support.programs import find_server
 from tests.support.waiting import until
 from tests.tools.benchmarks.day import WRITES_PER_S
 from tests.tools.benchmarks.figure import Figure, Peer

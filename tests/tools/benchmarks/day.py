@@ -139,7 +139,7 @@ def _metrics(member: str, rng: random.Random) -> str:
         taken_s = [rng.lognormvariate(-5.5, 0.5) for _ in range(WRITES_PER_S * 2)]
         for limit in limits:
             name = "+Inf" if limit == float("inf") else f"{limit:.6g}"
-            metrics[f'{family}_bucket{{le="{name}"}}'] = float(sum(one <= limit for one in taken_s))
+            metrics[f'{family}_bucket{{le="{name}"}}'] = float(sum(item <= limit for item in taken_s))
     values = {name: value for name, value in metrics.items() if value}
     return msgspec.json.encode(Scrape(round(rng.uniform(5, 9), 1), values, 2000)).decode()
 

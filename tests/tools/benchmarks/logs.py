@@ -33,7 +33,7 @@ def _events(member: int, second: int) -> Iterator[str]:
     if not second:
         yield f'"starting an etcd server","etcd-version":"3.5.16","name":"n{member}","election-timeout":"1s"'
         yield f'"starting local member","local-member-id":"{own}",{_CLUSTER}'
-        yield f'"{own} switched to configuration voters=({" ".join(str(int(one, 16)) for one in _IDS)})"'
+        yield f'"{own} switched to configuration voters=({" ".join(str(int(item, 16)) for item in _IDS)})"'
     if second % _ELECTION_EVERY_S == 0:
         term = 2 + second // _ELECTION_EVERY_S
         leader = _IDS[term % len(_IDS)]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.docs.performance import METHODS
-from tests.programs import missing, skip_unless_ci
+from tests.support.programs import missing, skip_unless_ci
 from tests.tools.benchmarks.__main__ import BENCHMARKS
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.benchmarks.words import verdict

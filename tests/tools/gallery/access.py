@@ -61,14 +61,14 @@ def unreachable(root: QWidget) -> list[str]:
 def disordered(root: QWidget) -> list[str]:
     """A sentence for each step of Tab that goes back up, or to the left, within one panel or dialog."""
     found = []
-    for one, other in pairwise(stops(root)):
-        if _panel_of(one) is not _panel_of(other):
+    for first, other in pairwise(stops(root)):
+        if _panel_of(first) is not _panel_of(other):
             continue
-        here, there = (widget.mapTo(root, QPoint(0, 0)) for widget in (one, other))
-        is_above = there.y() + other.height() <= here.y() and there.x() <= here.x() + one.width()
-        is_left = abs(there.y() - here.y()) < min(one.height(), other.height()) // 2 and there.x() < here.x()
+        here, there = (widget.mapTo(root, QPoint(0, 0)) for widget in (first, other))
+        is_above = there.y() + other.height() <= here.y() and there.x() <= here.x() + first.width()
+        is_left = abs(there.y() - here.y()) < min(first.height(), other.height()) // 2 and there.x() < here.x()
         if is_above or is_left:
-            found.append(f"Tab goes from {name_of(one)} back to {name_of(other)}")
+            found.append(f"Tab goes from {name_of(first)} back to {name_of(other)}")
     return found
 
 

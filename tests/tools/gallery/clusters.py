@@ -1,4 +1,4 @@
-"""A cluster that runs Raft on the clock of the gallery, and reports to a `Story` under names of any script."""
+"""A cluster that runs Raft on the clock of the gallery, and reports to a `FakeCluster` under names of any script."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Start, S
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
-from tests.qt.scene import NS, START_S, Story
+from tests.support.fakes import NS, START_S, FakeCluster
 
 BEAT_S: Final = 5
 TOKEN_S: Final = 900
@@ -27,7 +27,7 @@ _UPTIME: Final = re.compile(r'_uptime":"')
 
 
 class GalleryCluster:
-    """Each node has a gateway of its own, which `story` observes. `names` stand for node1, node2 and so on.
+    """Each node has a gateway of its own, which `fake` observes. `names` stand for node1, node2 and so on.
 
     A `appender` must be open, and its run must have begun at `START_S`. `adds` is added to all indices and counts; if
     it is not 0, latencies are minutes long and uptimes months.
@@ -45,16 +45,16 @@ class GalleryCluster:
         simulation = Simulation(seed=SEED, nodes=len(names), is_calm=True)
         self.names = dict(zip(simulation.members(), names, strict=True))
         self.gateways = {node: f"10.20.0.{11 + number}:8443" for number, node in enumerate(self.names)}
-        self.story = Story(
+        self.fake = FakeCluster(
             *(f"https://{address}" for address in self.gateways.values()),
             name=name,
             environment=environment,
             start_s=START_S,
             appender=appender,
         )
-        self._cluster = SimulatedCluster(simulation, now_ns=lambda: self.story.now_ns)
+        self._cluster = SimulatedCluster(simulation, now_ns=lambda: self.fake.now_ns)
         self._cluster.listen(self._on_notice)
-        self._envelopes = {node: Envelopes(f"boot-{node}", lambda: self.story.now_ns) for node in self.names}
+        self._envelopes = {node: Envelopes(f"boot-{node}", lambda: self.fake.now_ns) for node in self.names}
         self._last = dict.fromkeys(self.names, 0)
         self._open: set[str] = set()
         self._lost: set[str] = set()
@@ -63,16 +63,16 @@ class GalleryCluster:
     def leader(self) -> str:
         """The node that leads, by its number's name: node1, node2 and so on."""
         statuses = {node: self._cluster.status(node) for node in self.names}
-        return next(node for node, one in statuses.items() if isinstance(one, Status) and one.state == "Leader")
+        return next(node for node, item in statuses.items() if isinstance(item, Status) and item.state == "Leader")
 
     async def run(self, seconds: int) -> None:
         """Let time pass: a tick a second, statuses and pings every five, latencies and uptimes in between."""
         for _second in range(seconds):
-            self.story.now_s = float(int(self.story.now_s) + 1)
+            self.fake.now_s = float(int(self.fake.now_s) + 1)
             await self._cluster.apply(AdvanceTime(1.0))
-            self.story.tick()
+            self.fake.tick()
             # One period for all, so that their statuses are from the same time.
-            second = int(self.story.now_s) % BEAT_S
+            second = int(self.fake.now_s) % BEAT_S
             for node in self.names:
                 if node not in self._lost and self._cluster.is_running(node):
                     self._beat(node, second)
@@ -85,8 +85,8 @@ class GalleryCluster:
         """Let the way to its gateway fail; the next attempt comes soon."""
         self._lost.add(node)
         self._open.discard(node)
-        retry_at_ns = self.story.now_ns + RETRY_S * NS if phase is Phase.BACKOFF else None
-        self.story.phase(self.gateways[node], phase, cause, attempt=3, retry_at_ns=retry_at_ns, **more)
+        retry_at_ns = self.fake.now_ns + RETRY_S * NS if phase is Phase.BACKOFF else None
+        self.fake.phase(self.gateways[node], phase, cause, attempt=3, retry_at_ns=retry_at_ns, **more)
 
     def mute(self, *nodes: str) -> None:
         """Let these send nothing more, although their connections are open."""
@@ -107,15 +107,15 @@ class GalleryCluster:
     def _go_live(self, node: str) -> None:
         self._open.add(node)
         for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
-            expires_at_ns = self.story.now_ns + TOKEN_S * NS
-            self.story.phase(self.gateways[node], phase, token_expires_at_ns=expires_at_ns)
-        self.story.sent_subscribe(self.gateways[node], ALL_TOPICS)
+            expires_at_ns = self.fake.now_ns + TOKEN_S * NS
+            self.fake.phase(self.gateways[node], phase, token_expires_at_ns=expires_at_ns)
+        self.fake.sent_subscribe(self.gateways[node], ALL_TOPICS)
         self._frame(node, "status", self._cluster.status(node))
         self._ping(node)
 
     def _ping(self, node: str) -> None:
-        self.story.see(Observation(self.gateways[node], 1, self.story.now_ns, Kind.SENT, PING_FRAME))
-        self.story.now_s += _RTT_S
+        self.fake.see(Observation(self.gateways[node], 1, self.fake.now_ns, Kind.SENT, PING_FRAME))
+        self.fake.now_s += _RTT_S
         self._frame(node, "pong", None)
 
     def _on_notice(self, notice: Notice) -> None:
@@ -139,7 +139,7 @@ class GalleryCluster:
         self._last[node] = wrapped.seq
         for numbered, name in self.names.items():
             text = text.replace(f'"{numbered}"', json.dumps(name, ensure_ascii=False))
-        self.story.see(Observation(self.gateways[node], 1, self.story.now_ns, Kind.FRAME, text))
+        self.fake.see(Observation(self.gateways[node], 1, self.fake.now_ns, Kind.FRAME, text))
 
 
 def _type_of(body: object) -> str:

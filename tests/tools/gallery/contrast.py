@@ -54,9 +54,9 @@ def _texts(root: QWidget, scale: float, written: Sequence[Written]) -> Iterator[
         if text and is_seen and widget.isEnabled() and widget.visibleRegion().boundingRect().contains(inner):
             at = widget.mapTo(root, inner.topLeft())
             yield text, QRectF(QPointF(at) * scale, QSizeF(inner.size()) * scale)
-    for one in written:
-        if one.rect is not None and one.rect.height() >= QFontMetrics(one.font).height() * scale - 1:
-            yield one.text, one.rect
+    for item in written:
+        if item.rect is not None and item.rect.height() >= QFontMetrics(item.font).height() * scale - 1:
+            yield item.text, item.rect
 
 
 def _reached(part: Pixels) -> float:

@@ -47,8 +47,8 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.warnings_table import WarningsTable
-from tests.etcd.logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
+from tests.support.etcd.real_logs import REAL
 from tests.support.waiting import until
 from tests.tools.gallery.stage import PROFILES, Stage
 from tests.tools.gallery.states import STATES
@@ -150,7 +150,7 @@ def _past_incident(part: Find) -> Find:
         log = view.source.log
         bodies = (log[number].body for number in range(log.first, log.end))
         stage.window.view.navigator.open_incident(
-            next(one for one in bodies if isinstance(one, Incident) and one.until_ns)
+            next(body for body in bodies if isinstance(body, Incident) and body.until_ns)
         )
         await until(lambda: view.is_replay)
         await stage.settle()

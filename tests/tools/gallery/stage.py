@@ -18,8 +18,8 @@ from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
-from tests.qt.recordings import open_recorder, written
-from tests.qt.scene import NS, FakeDemo, FakeHost
+from tests.support.fakes import NS, FakeDemo, FakeHost
+from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
@@ -70,8 +70,8 @@ class Stage:
 
     async def find(self, kind: type[W], parent: QWidget | None = None) -> W:
         """The visible widget of that class, once it is there."""
-        await until(lambda: any(one.isVisible() for one in (parent or self.window).findChildren(kind)))
-        return next(one for one in (parent or self.window).findChildren(kind) if one.isVisible())
+        await until(lambda: any(child.isVisible() for child in (parent or self.window).findChildren(kind)))
+        return next(child for child in (parent or self.window).findChildren(kind) if child.isVisible())
 
     async def settle(self) -> None:
         """Wait until nothing is painted any more."""
@@ -119,7 +119,7 @@ async def staged(
         appender = await open_recorder(folder / "cluster.journal")
         cluster = await state.open_cluster(appender)
         if cluster is not None:
-            opened = host.open(cluster.story)
+            opened = host.open(cluster.fake)
             if opened.config.environment == "DEMO":
                 opened.demo = FakeDemo()
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
@@ -134,17 +134,17 @@ async def staged(
                 await stage.settle()
                 yield stage
         finally:
-            await (appender.close() if cluster is None else cluster.story.monitor.close_recording())
+            await (appender.close() if cluster is None else cluster.fake.monitor.close_recording())
 
 
 async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     """Watch the cluster, and do what the user did."""
-    window, story = stage.window, cluster.story
-    log = story.monitor.log
+    window, fake = stage.window, cluster.fake
+    log = fake.monitor.log
     numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
     if lost := numbers.get("leader_lost"):
-        story.monitor.put_note(new_note("Who pulled the plug?", story.now_ns, log[lost].at_ns, event=lost))
-    await written(story)
+        fake.monitor.put_note(new_note("Who pulled the plug?", fake.now_ns, log[lost].at_ns, event=lost))
+    await written(fake)
     window.view.navigator.show(stage.host.opened[0])
     if state.selects:
         window.panels.charts.event_activated.emit(numbers[state.selects])
@@ -153,7 +153,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             window.view.navigator.pause()
             await cluster.run(state.goes_on_s)
         case "replay":
-            window.view.navigator.seek(story.now_ns - 17 * NS)
+            window.view.navigator.seek(fake.now_ns - 17 * NS)
             await until(lambda: window.view.replay is not None)
         case "faults":
             window.panels.side.open("demo")

@@ -20,7 +20,7 @@ FIFTY: Final = tuple(f"raft-{number}-of-the-ledger-in-the-second-availability-z"
 SCRIPTS: Final = ("κόμβος-Α", "узел-Щука", "节点三", "ノード四", "צומת־5")
 """Greek and Cyrillic are in the bundled faces; the others come from the system, where it has them."""
 
-OpenStory = Callable[[JournalAppender], Awaitable[GalleryCluster | None]]
+ClusterOpener = Callable[[JournalAppender], Awaitable[GalleryCluster | None]]
 
 
 class State(NamedTuple):
@@ -31,7 +31,7 @@ class State(NamedTuple):
     """
 
     title: str
-    open_cluster: OpenStory
+    open_cluster: ClusterOpener
     selects: str = ""
     then: str = ""
     goes_on_s: int = 0
@@ -44,8 +44,8 @@ async def _empty(_appender: JournalAppender) -> None:
 async def _loading(appender: JournalAppender) -> GalleryCluster:
     cluster = GalleryCluster(*THREE, appender=appender)
     for gateway in cluster.gateways.values():
-        cluster.story.phase(gateway, Phase.AUTHENTICATING)
-        cluster.story.phase(gateway, Phase.CONNECTING)
+        cluster.fake.phase(gateway, Phase.AUTHENTICATING)
+        cluster.fake.phase(gateway, Phase.CONNECTING)
     return cluster
 
 
@@ -84,9 +84,9 @@ async def _stale(appender: JournalAppender) -> GalleryCluster:
 
 async def _turned_off(appender: JournalAppender) -> GalleryCluster:
     cluster = await elected(*THREE, appender=appender)
-    cluster.story.monitor.subscribe(frozenset())
+    cluster.fake.monitor.subscribe(frozenset())
     for gateway in cluster.gateways.values():
-        cluster.story.sent_subscribe(gateway, frozenset())
+        cluster.fake.sent_subscribe(gateway, frozenset())
     return cluster
 
 
@@ -114,7 +114,7 @@ async def _refused(appender: JournalAppender) -> GalleryCluster:
     cluster = await elected(*THREE, appender=appender)
     for node in cluster.names:
         cluster.lose(node, Cause.NOT_ADMIN, Phase.REJECTED, detail="HTTP 403: admin role required")
-    cluster.story.tick()
+    cluster.fake.tick()
     return cluster
 
 

@@ -164,10 +164,10 @@ def _overlapping(widget: QWidget) -> Iterator[str]:
     if layout is None or isinstance(layout, QStackedLayout):
         return
     placed = [child for child in _placed(layout) if child.isVisible()]
-    for one, other in combinations(placed, 2):
-        common = one.geometry().intersected(other.geometry())
+    for first, other in combinations(placed, 2):
+        common = first.geometry().intersected(other.geometry())
         if common.width() > _SLACK_PX and common.height() > _SLACK_PX:
-            yield f"{name_of(one)} lies over {name_of(other)}"
+            yield f"{name_of(first)} lies over {name_of(other)}"
 
 
 def _placed(layout: QLayout) -> Iterator[QWidget]:
@@ -194,10 +194,10 @@ def _of_written(written: Iterable[Written], root: QWidget) -> Iterator[str]:
             yield f"painted: cut, “{text}” lies {lost / scale:.0f} px outside of its widget"
         if rect.left() < -1 or rect.right() > root.width() * scale + 1:
             yield f"painted: “{text}” runs out of the picture"
-    for (one, here), (other, there) in combinations(placed, 2):
+    for (first, here), (other, there) in combinations(placed, 2):
         common = here.intersected(there)
         if common.width() > _TOUCH_PX * scale and common.height() > _TOUCH_PX * scale:
-            yield f"painted: “{one}” lies over “{other}”"
+            yield f"painted: “{first}” lies over “{other}”"
 
 
 def _sides(rect: QRect | QRectF) -> str:

@@ -19,7 +19,7 @@ from typing import Any, Final
 import aiohttp
 import trustme
 
-from tests.programs import find_server
+from tests.support.programs import find_server
 from tests.tools.lab.machines import Laptop, Layout, Server
 from tests.tools.lab.network import BRIDGE, LAPTOP, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
 from tests.tools.lab.slowed import SLOWDOWN_VARIABLE
@@ -270,7 +270,7 @@ class Lab:
 
     def initial_cluster(self) -> str:
         """Return the value of etcd's `--initial-cluster`."""
-        return ",".join(f"{one}={one.advertised_peer_url}" for one in self.members)
+        return ",".join(f"{member}={member.advertised_peer_url}" for member in self.members)
 
     async def build(self, size: int = 3) -> None:
         """Start Prometheus, the probe and the members, which are created unless the fault has done that."""
@@ -301,7 +301,7 @@ class Lab:
             await asyncio.sleep(0.2)
         await asyncio.sleep(calm_s)
         leader = await self.leader()
-        return [leader, *(one for one in self.members if one is not leader)]
+        return [leader, *(member for member in self.members if member is not leader)]
 
     def watch_late(self, member: Member) -> None:
         """Start the product once more during the fault, as someone does who was paged."""
@@ -339,7 +339,7 @@ class Lab:
         return self.recorders[-1]
 
     def _start_prometheus(self) -> None:
-        job = {"job_name": "etcd", "static_configs": [{"targets": [f"{one.ip}:2381" for one in self.members]}]}
+        job = {"job_name": "etcd", "static_configs": [{"targets": [f"{member.ip}:2381" for member in self.members]}]}
         times = {"scrape_interval": "15s", "evaluation_interval": "15s"}
         rules = str(Path(os.environ["PROMETHEUS_RULES"]).resolve())
         config = PRIVATE / "prometheus.yml"
@@ -354,7 +354,7 @@ class Lab:
             with contextlib.suppress(aiohttp.ClientError, TimeoutError, ValueError):
                 async with asyncio.timeout(2), self.http.get(f"http://{address_of(MONITOR)}:9090/api/v1/alerts") as got:
                     alerts = (await got.json(content_type=None))["data"]["alerts"]
-                self.note("alerts", alerts=sorted({(one["labels"]["alertname"], one["state"]) for one in alerts}))
+                self.note("alerts", alerts=sorted({(alert["labels"]["alertname"], alert["state"]) for alert in alerts}))
 
     async def close(self) -> None:
         """End all processes. Raises what a background task has raised."""

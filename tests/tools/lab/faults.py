@@ -223,9 +223,9 @@ async def leader_cut_from_one(lab: Lab) -> None:
 @fault(Expected(("broken_link",), side_effects=("partitioned", *GONE), incidents=2, alert="critical", lost_members=1))
 async def followers_cut(lab: Lab) -> None:
     await lab.build()
-    leader, one, other = await lab.watch()
-    lab.begin(f"the followers {one} and {other} are cut from each other", [one, other])
-    cut([(one, other)])
+    leader, first, other = await lab.watch()
+    lab.begin(f"the followers {first} and {other} are cut from each other", [first, other])
+    cut([(first, other)])
     await lab.hold(leader)
     lab.step(f"the leader {leader} is killed", lab.members)
     await leader.kill()

@@ -63,9 +63,9 @@ def _wrong_faults(truth: Truth, expected: Expected, history: History) -> Iterato
 def _wrong_outages(truth: Truth, history: History, slowdown: int) -> Iterator[str]:
     for true in checks.absent_outages(history, _outages(truth, STOPPED_WITHIN_S * slowdown)):
         yield f"no final incident has the outage of {true.length_s:.1f} s"
-    for said in history.outages:
-        if said.is_proved:
-            yield from wrong_outage(truth, said, is_last=True)
+    for stated in history.outages:
+        if stated.is_proved:
+            yield from wrong_outage(truth, stated, is_last=True)
 
 
 def _wrong_alerts(truth: Truth, expected: Expected, history: History, grace_s: int) -> Iterator[str]:

@@ -152,12 +152,12 @@ def _is_false_about_writes(
 def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
     """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
     found = set()
-    for one in truth.leaders:
-        ends = [] if one.until is None else [one.until]
+    for leader in truth.leaders:
+        ends = [] if leader.until is None else [leader.until]
         if "split_brain" not in expected.causes:
-            ends += [other.since for other in truth.leaders if other.since > one.since]
-        if one.since <= at and min(ends, default=math.inf) >= at - window_s:
-            found.add(one.node)
+            ends += [other.since for other in truth.leaders if other.since > leader.since]
+        if leader.since <= at and min(ends, default=math.inf) >= at - window_s:
+            found.add(leader.node)
     return found
 
 

@@ -28,7 +28,7 @@ async def _build_with_few_files(lab: Lab) -> list[Member]:
 
 
 async def _connect(members: Iterable[Member], count: int) -> list[StreamWriter]:
-    writers = [(await asyncio.open_connection(one.ip, 2379))[1] for one in members for _ in range(count)]
+    writers = [(await asyncio.open_connection(member.ip, 2379))[1] for member in members for _ in range(count)]
     for writer in writers:
         writer.write(b"GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n")
     return writers

@@ -181,7 +181,7 @@ async def many_watchers(lab: Lab) -> None:
     lab.begin("clients start with 12 000 watchers, and then replace 500 per second")
     cancels = []
     for number in range(64):
-        cancels.append(await _open_watchers(lab, member, [f"pods/{number}/{one}" for one in range(500)]))
+        cancels.append(await _open_watchers(lab, member, [f"pods/{number}/{item}" for item in range(500)]))
         if len(cancels) > 24:
             await cancels.pop(0)()
         await sleep(1 if number >= 24 else 0.2)
@@ -222,7 +222,7 @@ async def key_flood(lab: Lab) -> None:
 
 @fault(_until_full("no_compaction"))
 async def no_compaction(lab: Lab) -> None:
-    await _fill_quota(lab, "a client overwrites 50 keys until the database is full", lambda one: f"pods/{one % 50}")
+    await _fill_quota(lab, "a client overwrites 50 keys until the database is full", lambda item: f"pods/{item % 50}")
 
 
 @fault(HEALTHY)
@@ -231,7 +231,7 @@ async def sawtooth(lab: Lab) -> None:
     await lab.build(1)
     (member,) = await lab.watch(10)
     lab.begin("a client overwrites 50 keys as in no-compaction, but the history is compacted")
-    await _write(lab, member, lambda one: f"pods/{one % 50}", 60)
+    await _write(lab, member, lambda item: f"pods/{item % 50}", 60)
 
 
 @fault(HEALTHY)
@@ -262,7 +262,7 @@ async def _compact_on_modest_disk(lab: Lab, batch: int) -> None:
     lab.flags = ["--max-txn-ops=1000", f"--experimental-compaction-batch-limit={batch}"]
     await lab.build(1)
     for part in range(12):
-        await _put_all(lab.members[0], (f"pods/{part * (one % 2)}/{one}" for one in range(1_000)), 800)
+        await _put_all(lab.members[0], (f"pods/{part * (number % 2)}/{number}" for number in range(1_000)), 800)
     await sleep(1)
     async with delayed_calls(lab, lab.members[0], "pwrite64", 0.004):
         (member,) = await lab.watch(10)

@@ -63,7 +63,7 @@ def judge_logs(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows:
     )
     wrong += (f"unlike live: {text}" for span in logged for text in _contradictions(truth, expected, span, live))
     wrong += (f"unlike live: {text}" for text in _other_leaders(truth, expected, rows, live_rows))
-    right = {one.claim.cause for one in incidents} & {*expected.causes, *expected.alternatives}
+    right = {incident.claim.cause for incident in incidents} & {*expected.causes, *expected.alternatives}
     return LogScore(tuple(sorted(right)), tuple(dict.fromkeys(wrong)))
 
 
@@ -85,25 +85,27 @@ def _as_writes(outage: StatedOutage, expected: Expected) -> StatedOutage:
 def _contradictions(truth: Truth, expected: Expected, logged: _Span, live: Sequence[_Span]) -> Iterator[str]:
     """Compare an incident in the logs with the live ones at the same time. A monitor notices them a little later."""
     claim = logged.incident.claim
-    together = [one.incident for one in live if logged.since <= one.until and one.since - 2 * WINDOW_S <= logged.until]
-    claims = [one.claim for one in together if one.claim.cause not in EFFECTS]
+    together = [
+        item.incident for item in live if logged.since <= item.until and item.since - 2 * WINDOW_S <= logged.until
+    ]
+    claims = [item.claim for item in together if item.claim.cause not in EFFECTS]
     if claims and claim.cause not in EFFECTS and not claim.is_probable:
-        same = [one for one in claims if not (one.nodes and claim.nodes) or set(one.nodes) & set(claim.nodes)]
+        same = [item for item in claims if not (item.nodes and claim.nodes) or set(item.nodes) & set(claim.nodes)]
         # The causes that a fault declares are all true of it.
         true = {*expected.causes, *expected.alternatives, *expected.side_effects}
         causes = true if claim.cause in true else {claim.cause}
-        if not same and not all(one.is_probable for one in claims):
+        if not same and not all(claim.is_probable for claim in claims):
             yield f"{claim.cause} of {' and '.join(claim.nodes)}, not of {' and '.join(claims[0].nodes)}"
-        elif same and not any(one.is_probable or one.cause in causes for one in same):
+        elif same and not any(item.is_probable or item.cause in causes for item in same):
             yield f"{claim.cause}, not {same[0].cause}"
     if logged.incident.outage is not None:
         outage, slack_s = _as_writes(logged.incident.outage, expected), truth.period_s or 0
-        others = [one.outage for one in together if one.outage is not None]
-        others = [one for one in others if one.since < outage.until and outage.since < one.until]
-        other = max(others, key=lambda one: one.shortest_s, default=outage)
+        others = [item.outage for item in together if item.outage is not None]
+        others = [other for other in others if other.since < outage.until and outage.since < other.until]
+        other = max(others, key=lambda item: item.shortest_s, default=outage)
         if other.shortest_s > outage.longest_s + slack_s or outage.shortest_s > other.longest_s + slack_s:
-            said, was = (f"{one.shortest_s:.1f} to {one.longest_s:.1f} s" for one in (outage, other))
-            yield f"an outage of {said}, not {was}"
+            stated, was = (f"{first.shortest_s:.1f} to {first.longest_s:.1f} s" for first in (outage, other))
+            yield f"an outage of {stated}, not {was}"
 
 
 def _other_leaders(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows: Sequence[Row]) -> Iterator[str]:

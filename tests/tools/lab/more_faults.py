@@ -97,7 +97,7 @@ async def log_pipe_blocks(lab: Lab) -> None:
     """A member that logs each entry to a full pipe applies nothing, although it takes part in Raft."""
     await lab.build()
     leader = await lab.leader()
-    member = next(one for one in lab.members if one is not leader)
+    member = next(member for member in lab.members if member is not leader)
     path = PRIVATE / "pipe"
     os.mkfifo(path)
     pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
@@ -144,7 +144,7 @@ async def data_diverges(lab: Lab) -> None:
     lab.begin(f"{member} starts with a database that claims ten entries which it has not applied", [member])
     member.start()
     await lab.hold(leader)
-    revisions = [(await lab.order(one, "maintenance/status", {}))["header"]["revision"] for one in (leader, member)]
+    revisions = [(await lab.order(item, "maintenance/status", {}))["header"]["revision"] for item in (leader, member)]
     if int(revisions[0]) <= int(revisions[1]):
         raise RuntimeError("the data has not diverged")
 

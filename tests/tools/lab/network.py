@@ -61,7 +61,7 @@ def cut(pairs: Iterable[tuple[object, object]], rule: str = "drop") -> None:
     """Apply a rule to the packets between each pair of hosts or members, in both directions."""
     rules: dict[str, list[str]] = {}
     for pair in pairs:
-        for one, other in (pair, pair[::-1]):
-            rules.setdefault(str(one), []).append(f"ip saddr {address_of(str(other))} {rule}")
+        for first, other in (pair, pair[::-1]):
+            rules.setdefault(str(first), []).append(f"ip saddr {address_of(str(other))} {rule}")
     for host, incoming in rules.items():
         firewall(host, incoming)

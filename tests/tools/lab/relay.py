@@ -45,7 +45,7 @@ class Relay:
 
     def delay(self, links: Iterable[tuple[Host, Host]], delay_s: float) -> None:
         """Delay these links by that much each way, and no others."""
-        self._delays_s = {frozenset((one.ip, other.ip)): delay_s for one, other in links}
+        self._delays_s = {frozenset((first.ip, other.ip)): delay_s for first, other in links}
 
     def delay_all(self, delay_s: float) -> None:
         """Delay each link by that much each way."""

@@ -74,7 +74,7 @@ def replay(observations: Iterable[Observation], zero_ns: int, collector: Collect
                 collector.add_tick(state, events, observation.received_ns)
             health = state.health
             # A finding that leaves the cluster healthy is only a note.
-            findings = [one for one in health.findings if one.level is not Health.HEALTHY]
+            findings = [finding for finding in health.findings if finding.level is not Health.HEALTHY]
             rows.append(
                 Row(
                     at=(observation.received_ns - zero_ns) / NS,
@@ -83,18 +83,18 @@ def replay(observations: Iterable[Observation], zero_ns: int, collector: Collect
                     text=health.text,
                     leader=health.leader,
                     members={node: member.reachability.value for node, member in health.members.items()},
-                    findings=tuple(Claim(one.cause, one.nodes, one.is_probable) for one in findings),
-                    incidents=tuple(_said(one, zero_ns) for one in (*changed, *state.open_incidents)),
+                    findings=tuple(Claim(finding.cause, finding.nodes, finding.is_probable) for finding in findings),
+                    incidents=tuple(_stated(item, zero_ns) for item in (*changed, *state.open_incidents)),
                 )
             )
             changed = []
     return rows
 
 
-def _said(incident: Incident, zero_ns: int) -> StatedIncident:
+def _stated(incident: Incident, zero_ns: int) -> StatedIncident:
     outage = incident.outage
-    said_outage = StatedOutage.of(outage, zero_ns) if outage is not None and outage.is_proved else None
+    stated_outage = StatedOutage.of(outage, zero_ns) if outage is not None and outage.is_proved else None
     claim = Claim(incident.cause, nodes_of(incident.alike(incident.main)), incident.main.is_probable)
     faults = tuple(Claim(fault.cause, nodes_of([fault]), fault.is_probable) for fault in incident.faults)
     is_over = incident.until_ns is not None
-    return StatedIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage, faults)
+    return StatedIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, stated_outage, faults)

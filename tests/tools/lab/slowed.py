@@ -29,7 +29,7 @@ _STEP_NS: Final = NS // 10
 
 def slowdown_of(observations: Sequence[Observation]) -> int:
     """Return how many times less often than usual a monitor has polled."""
-    return max((connection_change(one).slowdown for one in observations if one.kind is Kind.CONNECTION), default=1)
+    return max((connection_change(item).slowdown for item in observations if item.kind is Kind.CONNECTION), default=1)
 
 
 def slowed(observations: Sequence[Observation], slowdown: int, shift: int = 0) -> Iterator[Observation]:
@@ -37,36 +37,36 @@ def slowed(observations: Sequence[Observation], slowdown: int, shift: int = 0) -
 
     shift: by how many seconds its polls are earlier; an even number
     """
-    phases = [_requested_ns(one) % METRICS_PERIOD_NS // _STEP_NS for one in observations if one.source == METRICS]
-    phases = phases or [_requested_ns(one) % NS // _STEP_NS for one in observations if one.source == STATUS]
+    phases = [_requested_ns(item) % METRICS_PERIOD_NS // _STEP_NS for item in observations if item.source == METRICS]
+    phases = phases or [_requested_ns(item) % NS // _STEP_NS for item in observations if item.source == STATUS]
     origin_ns = mode(phases or [0]) * _STEP_NS - NS // 2 - shift * NS
     periods_ns = {STATUS: slowdown * NS, METRICS: slowdown * METRICS_PERIOD_NS}
     polls: dict[tuple[str, int, str], int] = {}
     skipping: set[str] = set()
     lists: dict[str, Observation] = {}
     scrapes: dict[str, Scrape] = {}
-    for one in observations:
-        name = one.observer
-        if one.kind is Kind.CONNECTION:
+    for item in observations:
+        name = item.observer
+        if item.kind is Kind.CONNECTION:
             skipping.discard(name)
             lists.pop(name, None)
-            yield _with_text(one, replace(connection_change(one), slowdown=slowdown))
-        elif one.source == MEMBER_LIST and name in skipping:
-            lists[name] = one
-        elif one.source not in periods_ns:
-            yield one
+            yield _with_text(item, replace(connection_change(item), slowdown=slowdown))
+        elif item.source == MEMBER_LIST and name in skipping:
+            lists[name] = item
+        elif item.source not in periods_ns:
+            yield item
         else:
-            key, poll = (name, one.epoch, one.source), (_requested_ns(one) - origin_ns) // periods_ns[one.source]
+            key, poll = (name, item.epoch, item.source), (_requested_ns(item) - origin_ns) // periods_ns[item.source]
             is_kept, polls[key] = polls.get(key) != poll, poll
-            if one.source == METRICS:
-                scrapes[name] = _added(scrapes.get(name), msgspec.json.decode(one.text, type=Scrape))
+            if item.source == METRICS:
+                scrapes[name] = _added(scrapes.get(name), msgspec.json.decode(item.text, type=Scrape))
                 if is_kept:
-                    yield _with_text(one, scrapes.pop(name))
+                    yield _with_text(item, scrapes.pop(name))
             elif is_kept:
                 skipping.discard(name)
-                yield one
+                yield item
                 if name in lists:
-                    yield replace(lists.pop(name), received_ns=one.received_ns)
+                    yield replace(lists.pop(name), received_ns=item.received_ns)
             else:
                 skipping.add(name)
 

@@ -39,7 +39,7 @@ async def killed_after_repaired_wal(lab: Lab) -> None:
     await lab.build()
     await lab.put(lab.members[0], "mark", _MARK)
     leader = await lab.leader()
-    member = next(one for one in lab.members if one is not leader)
+    member = next(member for member in lab.members if member is not leader)
     await sleep(1)
     await member.stop()
     _replace_in_wal(member, _MARK, _MARK.upper())

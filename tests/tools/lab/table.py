@@ -96,17 +96,17 @@ def table(results: Sequence[Result]) -> Iterator[str]:
     """Yield a line per run, and the totals."""
     yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "logs", "verdict")
     for result in results:
-        one, late = result.product, result.late
+        item, late = result.product, result.late
         has_cause, has_late = bool(result.expected.causes), bool(result.late_rows)
         yield _LINE.format(
             result.truth.fault,
-            one.judged_s,
-            one.false_s,
-            one.unknown_s,
-            _time(one.withdrawn_s, applies=one.outage_s > 0),
-            _time(one.stopped_s, applies=one.outage_s > 0),
-            _time(one.named_s, applies=has_cause),
-            one.incidents,
+            item.judged_s,
+            item.false_s,
+            item.unknown_s,
+            _time(item.withdrawn_s, applies=item.outage_s > 0),
+            _time(item.stopped_s, applies=item.outage_s > 0),
+            _time(item.named_s, applies=has_cause),
+            item.incidents,
             late.false_s if has_late else "-",
             late.unknown_s if has_late else "-",
             _time(late.verdict_s, applies=has_late),
@@ -119,8 +119,8 @@ def table(results: Sequence[Result]) -> Iterator[str]:
     yield _LEGEND
     yield (
         f"{sum(not result.mistakes for result in results)} of {len(results)} runs have no mistake. "
-        f"Of {sum(one.judged_s for one in scores)} judged seconds, {sum(one.false_s for one in scores)} are false "
-        f"and {sum(one.unknown_s for one in scores)} unknown."
+        f"Of {sum(item.judged_s for item in scores)} judged seconds, {sum(item.false_s for item in scores)} are false "
+        f"and {sum(score.unknown_s for score in scores)} unknown."
     )
 
 
@@ -150,16 +150,16 @@ def course(result: Result) -> Iterator[str]:
     truth = result.truth
     lines = [(mark.at, "TRUTH", mark.text) for mark in truth.marks]
     lines += [(at, "probe", text) for at, text in probe_lines(truth)]
-    lines += [(one.since, "log", f"{one.node} became leader") for one in truth.leaders]
+    lines += [(leader.since, "log", f"{leader.node} became leader") for leader in truth.leaders]
     lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
     lines += [(news.at, "alert", f"[{news.level}] {news.text}") for news in result.history.notifications]
     for who, rows in (("product", result.rows), ("late", result.late_rows), ("logs", result.logged_rows)):
-        said = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
-        lines += [(at, who, text) for at, text in _changes(said)]
+        stated = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
+        lines += [(at, who, text) for at, text in _changes(stated)]
         incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)
         for row in rows:
-            for one in row.incidents:
-                incidents[one.key].append((row.at, f"[{one.claim.cause}{', over' * one.is_over}] {one.sentence}"))
+            for item in row.incidents:
+                incidents[item.key].append((row.at, f"[{item.claim.cause}{', over' * item.is_over}] {item.sentence}"))
         for number, versions in enumerate(incidents.values(), 1):
             lines += [(at, f"{who}, incident {number}", text) for at, text in _changes(versions)]
     yield f"=== {truth.fault}, which ends at {truth.end:.0f} s"

@@ -126,7 +126,7 @@ def truth_of(rows: list[dict[str, Any]], logs: dict[str, list[dict[str, Any]]]) 
             for at, row in of_kind("mark")
         ),
         writes=tuple(sorted(writes, key=lambda write: write.began)),
-        leaders=tuple(sorted(leaders, key=lambda one: one.since)),
+        leaders=tuple(sorted(leaders, key=lambda item: item.since)),
         late=next((at for at, _row in of_kind("late")), None),
         alerts=tuple(alerts.values()) if of_kind("alerts") else None,
     )

@@ -32,7 +32,9 @@ def _report(runs: Iterable[tuple[str, SequenceTruth, History, list[Judgment]]], 
         counts.update(verdict for verdict, _about in judgments)
         counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})
         counts["faults"] += sum(fault.is_visible for fault in truth.faults)
-        counts["false seconds"] += len({at for _, one in judgments if isinstance(one, FalseSeconds) for at in one.at})
+        counts["false seconds"] += len(
+            {at for _, item in judgments if isinstance(item, FalseSeconds) for at in item.at}
+        )
         if verbose:
             print(f"=== {name}\n{history.text(truth.lines())}")
         for mistake in wrong:

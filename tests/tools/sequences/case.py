@@ -55,12 +55,15 @@ class _Run:
     def __init__(self, file: _File) -> None:
         self._file = file
         self._end = self._at(None)
-        self._faults = [TrueFault(*self._times(one), one.kind, node) for one in file.faults for node in one.nodes]
-        self._outages = [Period(*self._times(one)) for one in file.without_commits]
+        self._faults = [TrueFault(*self._times(item), item.kind, node) for item in file.faults for node in item.nodes]
+        self._outages = [Period(*self._times(commit)) for commit in file.without_commits]
 
     def truth(self) -> SequenceTruth:
-        faults = (TrueFault(one.since, one.until, one.kind, one.node, self._shows_fault(one)) for one in self._faults)
-        outages = (TrueOutage(one.since, one.until, self._shows_outage(one)) for one in self._outages)
+        faults = (
+            TrueFault(fault.since, fault.until, fault.kind, fault.node, self._shows_fault(fault))
+            for fault in self._faults
+        )
+        outages = (TrueOutage(outage.since, outage.until, self._shows_outage(outage)) for outage in self._outages)
         blind_s = tuple(at for at in self._seconds(Period(0, self._end)) if not self._witnesses(at))
         return SequenceTruth(tuple(faults), tuple(outages), self._end, _ERROR_S, blind_s)
 
@@ -76,8 +79,8 @@ class _Run:
 
     def _witnesses(self, at: float) -> set[str]:
         """Return the members that take part in the cluster, and report to the monitor."""
-        silent = (one for one in self._faults if one.kind in (*LOST_KINDS, *BLOCKED_KINDS))
-        return set(self._file.gateways) - {one.node for one in silent if one.since <= at < one.until}
+        silent = (fault for fault in self._faults if fault.kind in (*LOST_KINDS, *BLOCKED_KINDS))
+        return set(self._file.gateways) - {item.node for item in silent if item.since <= at < item.until}
 
     def _is_proved(self, fault: TrueFault) -> bool:
         """Return whether the monitor saw the member before, and a new uptime afterwards."""
@@ -91,8 +94,8 @@ class _Run:
 
         def is_shown(at: int) -> bool:
             others = self._witnesses(at) - {fault.node}
-            leader = {one.node for one in [one for one in self._file.leaders if self._at(one.elected) <= at][-1:]}
-            return bool(others if any(one.since <= at < one.until for one in self._outages) else others & leader)
+            leader = {item.node for item in [item for item in self._file.leaders if self._at(item.elected) <= at][-1:]}
+            return bool(others if any(item.since <= at < item.until for item in self._outages) else others & leader)
 
         if fault.kind not in (*LOST_KINDS, "slow_disk") or round(fault.length_s) < _FAULT_S:
             return False
@@ -100,7 +103,7 @@ class _Run:
 
     def _shows_outage(self, outage: Period) -> bool:
         seconds = self._seconds(outage)
-        down = {one.node for one in self._faults if one.overlaps(outage) and self._is_proved(one)}
+        down = {fault.node for fault in self._faults if fault.overlaps(outage) and self._is_proved(fault)}
         is_proved = 2 * len(down) > len(self._file.nodes)
         return len(seconds) > _OUTAGE_S and (is_proved or all(map(self._witnesses, seconds)))
 

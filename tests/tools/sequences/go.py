@@ -123,7 +123,7 @@ class _Cluster:
     def _delay(self, node: _Node, *, is_delayed: bool) -> None:
         node.is_delayed = is_delayed
         nodes = self._nodes.values()
-        self._relay.delay([(one, other) for one in nodes if one.is_delayed for other in nodes], _DELAY_S)
+        self._relay.delay([(node, other) for node in nodes if node.is_delayed for other in nodes], _DELAY_S)
 
     async def carry_out(self, fault: TrueFault) -> None:
         """Wait for the time of a fault, cause it, and repair it."""
@@ -187,7 +187,7 @@ def _period(start: float, end: float) -> Json:
 def make_truth(folder: Path, faults: list[Json], gateways: list[str], start: float, end: float) -> Json:
     """Return the content of `truth.json`. All times are given in seconds since 1970."""
     elected, commits = [], []
-    stops = [(one["start"], one["nodes"][0]) for one in faults if one["kind"] in (*NEW_PROCESS_KINDS, "freeze")]
+    stops = [(fault["start"], fault["nodes"][0]) for fault in faults if fault["kind"] in (*NEW_PROCESS_KINDS, "freeze")]
     for name in _NAMES:
         for stamp, term, commit in _LOG_LINE.findall((folder / f"{name}.log").read_text(errors="replace")):
             if (at := datetime.strptime(stamp, "%Y/%m/%d %H:%M:%S.%f").replace(tzinfo=UTC).timestamp()) >= end:
@@ -209,7 +209,7 @@ def make_truth(folder: Path, faults: list[Json], gateways: list[str], start: flo
         "end": iso(end),
         "nodes": _NAMES,
         "gateways": gateways,
-        "faults": [one | {"start": iso(one["start"]), "end": one["end"] and iso(one["end"])} for one in faults],
+        "faults": [item | {"start": iso(item["start"]), "end": item["end"] and iso(item["end"])} for item in faults],
         "leaders": [{"node": name, "term": term, "elected": iso(at)} for at, name, term in elected],
         "without_leader": without_leader,
         "without_commits": [_period(*gap) for gap in pairwise([*sorted(commits), end]) if gap[1] - gap[0] > _OUTAGE_S],

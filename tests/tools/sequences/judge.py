@@ -83,9 +83,9 @@ class FalseSeconds(NamedTuple):
 def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
     """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
     wrong = [
-        said
-        for said in history.faults
-        if checks.is_wrong_cause(said.claim, _true_causes(truth, said), may_guess=may_guess)
+        claimed
+        for claimed in history.faults
+        if checks.is_wrong_cause(claimed.claim, _true_causes(truth, claimed), may_guess=may_guess)
     ]
     return [
         *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, wrong)),
@@ -132,69 +132,75 @@ def _member_faults(truth: SequenceTruth) -> list[TrueFault]:
     return [fault for fault in truth.faults if fault.kind not in BLOCKED_KINDS]
 
 
-def _faults_behind(truth: SequenceTruth, said: FinalFault) -> list[TrueFault]:
-    return [one for one in _member_faults(truth) if said.node in ("", one.node) and one.overlaps(said, REPORT_S)]
+def _faults_behind(truth: SequenceTruth, claimed: FinalFault) -> list[TrueFault]:
+    return [
+        fault
+        for fault in _member_faults(truth)
+        if claimed.node in ("", fault.node) and fault.overlaps(claimed, REPORT_S)
+    ]
 
 
-def _true_causes(truth: SequenceTruth, said: FinalFault) -> frozenset[str]:
-    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, said)))
+def _true_causes(truth: SequenceTruth, claimed: FinalFault) -> frozenset[str]:
+    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, claimed)))
 
 
 def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) -> Iterator[Judgment]:
-    own = [said for said in history.faults if said.node == fault.node and said.cause not in _EFFECTS]
-    near = [said for said in own if said.overlaps(fault, NEAR_S)]
-    if causes := sorted({said.cause for said in own if said.overlaps(fault, REPORT_S) and said in wrong}):
+    own = [claimed for claimed in history.faults if claimed.node == fault.node and claimed.cause not in _EFFECTS]
+    near = [claimed for claimed in own if claimed.overlaps(fault, NEAR_S)]
+    if causes := sorted({claimed.cause for claimed in own if claimed.overlaps(fault, REPORT_S) and claimed in wrong}):
         yield Judgment(Verdict.WRONG_CAUSE, f"{fault} is called {' and '.join(causes)}")
-    elif fault.is_visible and any(said.cause in CAUSES[fault.kind] for said in near):
+    elif fault.is_visible and any(claimed.cause in CAUSES[fault.kind] for claimed in near):
         yield Judgment(Verdict.RIGHT, fault)
     elif fault.is_visible:
-        is_vague = any(said.is_probable or said.cause in _VAGUE for said in near)
+        is_vague = any(claimed.is_probable or claimed.cause in _VAGUE for claimed in near)
         yield Judgment(Verdict.VAGUE if is_vague else Verdict.MISSED, fault)
 
 
 def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault]) -> Iterator[Judgment]:
-    for said in history.faults:
-        behind = _faults_behind(truth, said)
-        if said.cause in _EFFECTS:
-            if not any(said.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
-                yield Judgment(Verdict.INVENTED, said)
-        elif said.node and checks.healthy_members_blamed(said.claim, {fault.node for fault in behind}):
-            yield Judgment(Verdict.BLAMED, said)
-        elif not said.node and (not behind or said in wrong):
-            yield Judgment(Verdict.INVENTED, said)
+    for claimed in history.faults:
+        behind = _faults_behind(truth, claimed)
+        if claimed.cause in _EFFECTS:
+            if not any(claimed.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
+                yield Judgment(Verdict.INVENTED, claimed)
+        elif claimed.node and checks.healthy_members_blamed(claimed.claim, {fault.node for fault in behind}):
+            yield Judgment(Verdict.BLAMED, claimed)
+        elif not claimed.node and (not behind or claimed in wrong):
+            yield Judgment(Verdict.INVENTED, claimed)
         elif (
-            said.since < min(fault.since for fault in behind) - EARLY_S
-            or min(said.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
+            claimed.since < min(fault.since for fault in behind) - EARLY_S
+            or min(claimed.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
         ):
-            yield Judgment(Verdict.WRONG_TIME, said)
+            yield Judgment(Verdict.WRONG_TIME, claimed)
 
 
 def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
     visible = [true for true in truth.outages if true.is_visible]
     yield from (Judgment(Verdict.ABSENT_OUTAGE, true) for true in checks.absent_outages(history, visible))
     for true in visible:
-        stated = [said for said in history.outages if said.overlaps(true)]
-        if stated and all(said.shortest_s < true.until - max(0, true.since) - RANGE_S for said in stated):
+        stated = [claimed for claimed in history.outages if claimed.overlaps(true)]
+        if stated and all(claimed.shortest_s < true.until - max(0, true.since) - RANGE_S for claimed in stated):
             yield Judgment(Verdict.WIDE_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
-    for said in history.outages:
-        if (true_s := checks.missed_length_s(said, truth.outages, truth.error_s, others=history.outages)) is not None:
-            yield Judgment(Verdict.WRONG_OUTAGE, f"{said} lasted {true_s:.1f} s")
-        elif _ends_too_late(truth, said):
-            true_s = max((true.length_s for true in truth.outages if true.overlaps(said)), default=0)
-            yield Judgment(Verdict.WIDE_OUTAGE, f"{said} lasted {true_s:.1f} s")
+    for claimed in history.outages:
+        if (
+            true_s := checks.missed_length_s(claimed, truth.outages, truth.error_s, others=history.outages)
+        ) is not None:
+            yield Judgment(Verdict.WRONG_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
+        elif _ends_too_late(truth, claimed):
+            true_s = max((true.length_s for true in truth.outages if true.overlaps(claimed)), default=0)
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
 
 
-def _ends_too_late(truth: SequenceTruth, said: StatedOutage) -> bool:
-    if not said.is_proved and any(said.since <= at <= said.until for at in truth.blind_s):
+def _ends_too_late(truth: SequenceTruth, claimed: StatedOutage) -> bool:
+    if not claimed.is_proved and any(claimed.since <= at <= claimed.until for at in truth.blind_s):
         return False  # it is about the observed members, and they were the ones that were lost
     joined: list[Period] = []
     for true in truth.outages:
         since = joined.pop().since if joined and true.overlaps(joined[-1], REPORT_S) else true.since
         joined.append(Period(since, true.until))
-    near = [true for true in joined if true.overlaps(said, truth.error_s)]
-    if max((true.length_s for true in near), default=0) + RANGE_S < said.longest_s < math.inf:
+    near = [true for true in joined if true.overlaps(claimed, truth.error_s)]
+    if max((true.length_s for true in near), default=0) + RANGE_S < claimed.longest_s < math.inf:
         return True
-    return min(said.until, truth.end) > max((true.until for true in near), default=said.since) + RANGE_S
+    return min(claimed.until, truth.end) > max((true.until for true in near), default=claimed.since) + RANGE_S
 
 
 def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:

@@ -33,7 +33,7 @@ class Recording(msgspec.Struct, frozen=True):
     def judged(self) -> tuple[History, list[Judgment]]:
         """Return the history, and the judgments of it and of each second."""
         rows, history = replay_with_history(self.observations, self.zero_ns)
-        is_etcd = any(one.source.endswith("/maintenance/status") for one in self.observations)
+        is_etcd = any(observation.source.endswith("/maintenance/status") for observation in self.observations)
         return history, [*judge(self.truth, history, may_guess=is_etcd), *false_seconds(self.truth, rows)]
 
     def write(self, path: Path) -> None:

@@ -53,8 +53,8 @@ def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() ->
 def test_outage_through_a_follower_has_an_incident() -> None:
     truth, _rows, history = replayed("go-116")
     outage = max(truth.outages, key=lambda outage: outage.length_s)
-    (said,) = (said for said in history.outages if said.overlaps(outage))
-    assert 10 <= said.shortest_s <= outage.length_s <= said.longest_s
+    (stated,) = (stated for stated in history.outages if stated.overlaps(outage))
+    assert 10 <= stated.shortest_s <= outage.length_s <= stated.longest_s
 
 
 def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_watched() -> None:
@@ -81,8 +81,8 @@ def test_outage_that_uptimes_prove_is_sent_and_nothing_is_resolved_before_its_en
 def test_each_election_has_its_own_outage_if_the_leader_between_them_is_not_watched() -> None:
     truth, _rows, history = replayed("go-gateway-dropped-then-leader-killed")
     assert [len(incident.outages) for incident in history.incidents] == [1, 1]
-    for said, outage in zip(history.outages, truth.outages, strict=True):
-        assert outage.length_s <= said.longest_s <= 11
+    for stated, outage in zip(history.outages, truth.outages, strict=True):
+        assert outage.length_s <= stated.longest_s <= 11
 
 
 def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched() -> None:

@@ -27,10 +27,10 @@ def main() -> int:
     parser.add_argument("-v", action="store_true", help="with --seed: print what was said, second by second")
     options = parser.parse_args()
     seeds = range(options.faults) if options.seed is None else [options.seed]
-    results = list(run_all(seeds, options.kind, has_story=options.v and options.seed is not None))
+    results = list(run_all(seeds, options.kind, has_trace=options.v and options.seed is not None))
     for result in results:
-        if result.story:
-            print(f"\n{title(result)}\n" + "\n".join(result.story))
+        if result.trace:
+            print(f"\n{title(result)}\n" + "\n".join(result.trace))
     print_table(results)
     print_incidents(results)
     worst = sorted((result for result in results if result.false), key=lambda result: -result.false)
@@ -39,9 +39,9 @@ def main() -> int:
     return 1 if worst or any(result.incidents.wrong for result in results) else 0
 
 
-def run_all(seeds: Iterable[int], kind: str, *, has_story: bool = False) -> Iterator[Result]:
+def run_all(seeds: Iterable[int], kind: str, *, has_trace: bool = False) -> Iterator[Result]:
     """Run each fault in both variants of the protocol, and return the results in order."""
-    tasks = [(seed, variant, kind, has_story) for seed in seeds for variant in VARIANTS]
+    tasks = [(seed, variant, kind, has_trace) for seed in seeds for variant in VARIANTS]
     if len(tasks) <= len(VARIANTS):
         return chain.from_iterable(map(_run, tasks))
     with ProcessPoolExecutor(os.cpu_count(), initializer=register_plugins) as pool:
@@ -49,8 +49,8 @@ def run_all(seeds: Iterable[int], kind: str, *, has_story: bool = False) -> Iter
 
 
 def _run(task: tuple[int, str, str, bool]) -> list[Result]:
-    seed, variant, kind, has_story = task
-    return Run(random_scenario(seed, kind), variant, seed, has_story=has_story).run()
+    seed, variant, kind, has_trace = task
+    return Run(random_scenario(seed, kind), variant, seed, has_trace=has_trace).run()
 
 
 def title(result: Result) -> str:
@@ -87,7 +87,7 @@ def print_incidents(results: Iterable[Result]) -> None:
     for (kind, connections), tally in sorted(rows.items()):
         print(f"{kind:19}{connections:14}" + "".join(f"{getattr(tally, name):9}" for name in names))
     for result in wrong[:WORST]:
-        print(f"\n{title(result)}: {'; '.join(one.text() for one in result.found) or 'no incident'}")
+        print(f"\n{title(result)}: {'; '.join(item.text() for item in result.found) or 'no incident'}")
 
 
 if __name__ == "__main__":

@@ -105,7 +105,7 @@ class Result:
 
     found:            the incidents that the monitor found
     false_statements: one line per second that had any
-    story:            one line per second with all statements, if asked for
+    trace:            one line per second with all statements, if asked for
     """
 
     seed: int
@@ -117,7 +117,7 @@ class Result:
     incidents: IncidentTally = field(default_factory=IncidentTally)
     found: list[Incident] = field(default_factory=list)
     false_statements: list[str] = field(default_factory=list)
-    story: list[str] = field(default_factory=list)
+    trace: list[str] = field(default_factory=list)
 
     @property
     def false(self) -> int:
@@ -127,7 +127,7 @@ class Result:
 
 def statements(health: ClusterHealth) -> dict[str, Hashable]:
     """Return what the monitor says, by question (see `actual.Answers`)."""
-    said: dict[str, Hashable] = {
+    claimed: dict[str, Hashable] = {
         "health": str(health.level),
         "writes": str(health.writes),
         "leader": UNKNOWN if health.leader is None else health.leader,
@@ -136,9 +136,9 @@ def statements(health: ClusterHealth) -> dict[str, Hashable]:
         "tolerance": UNKNOWN if health.tolerance is None else health.tolerance,
     }
     for name, member in health.members.items():
-        said[f"role {name}"] = str(member.role)
-        said[f"reachability {name}"] = str(member.reachability)
-    return said
+        claimed[f"role {name}"] = str(member.role)
+        claimed[f"reachability {name}"] = str(member.reachability)
+    return claimed
 
 
 class _Cluster(RaftCluster):
@@ -156,7 +156,7 @@ class Run:
     """A cluster with its gateways and monitors. The seed determines what the scenario leaves open."""
 
     def __init__(
-        self, scenario: Scenario, variant: str, seed: int = 0, *, has_story: bool = False, assess: Assess = assess
+        self, scenario: Scenario, variant: str, seed: int = 0, *, has_trace: bool = False, assess: Assess = assess
     ) -> None:
         rng = random.Random(f"{seed} truth")
         self.kind, is_leader = scenario.kind, scenario.is_leader
@@ -175,7 +175,7 @@ class Run:
         self.truth = Truth(self.cluster, settings, BOUND_S, has_go_log=is_go)
         self.truth.sample()
         self._rng = rng
-        self._has_story = has_story
+        self._has_trace = has_trace
         self._assess = assess
         delay_s = rng.uniform(0.001, 0.02)
         members = self.cluster.members()
@@ -265,12 +265,12 @@ class Run:
     def _judge(self, result: Result, monitor: Monitor) -> None:
         # A gateway whose node is not the leader cannot know much, so only what is false counts.
         is_counted = result.connections != LEADER_ONLY or self.truth.leader == self._first_leader
-        said = statements(self._assess(monitor.state, monitor.now_ns))
+        claimed = statements(self._assess(monitor.state, monitor.now_ns))
         # After a break, the monitor needs two statuses to see a write.
         is_new = monitor.now_ns - monitor.state.writes.since_ns < BOUND_S * NS
         false: dict[str, str] = {}
-        for question in sorted({*(one for one in self.truth.now if not one.startswith("led ")), *said}):
-            answer = said.get(question, UNKNOWN)
+        for question in sorted({*(item for item in self.truth.now if not item.startswith("led ")), *claimed}):
+            answer = claimed.get(question, UNKNOWN)
             tally = result.tallies[question.partition(" ")[0]]
             if self.truth.is_right(question, answer) or (answer == "critical" and self._reaches_no_leader(monitor)):
                 tally.right += is_counted
@@ -281,8 +281,8 @@ class Run:
                 false[question] = f"{question} is {answer}, not {_text(self.truth.now.get(question))}"
         second = self.queue.now - self.start_s
         _add_false(result, second, false.values())
-        if self._has_story:
-            result.story.append(f"{second:3.0f} s  {_story(said, self.truth.now, false.keys())}")
+        if self._has_trace:
+            result.trace.append(f"{second:3.0f} s  {_summary(claimed, self.truth.now, false.keys())}")
 
     def _reaches_no_leader(self, monitor: Monitor) -> bool:
         """Return whether the monitor reaches members, of which none has a working leader. That is critical."""
@@ -296,10 +296,10 @@ class Run:
     def _judge_lanes(self, result: Result, monitor: Monitor) -> None:
         """Compare the present span of each lane, and those that began and ended within the last second."""
         for node, spans in monitor.state.role_spans.items():
-            for span in {*spans[-1:], *(one for one in spans if one.since_ns > monitor.now_ns - NS)}:
-                said = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
+            for span in {*spans[-1:], *(span for span in spans if span.since_ns > monitor.now_ns - NS)}:
+                claimed = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
                 is_right = all(
-                    one == UNKNOWN or self.truth.is_right(f"{name} {node}", one) for name, one in said.items()
+                    item == UNKNOWN or self.truth.is_right(f"{name} {node}", item) for name, item in claimed.items()
                 )
                 if span.role == "leader" and span.term is not None:
                     is_right = is_right and node in self.truth.terms.get(span.term, ())
@@ -333,7 +333,7 @@ class Run:
         stops_s = [*leaderless(self.truth.writable), (self.truth.writable[-1][1], self.queue.now)]
         # While messages or disks are slow, a leader commits that much later.
         error_s = OUTAGE_ERROR_S + (0.0 if self.kind == "late_reports" else self.truth.extra_bound_s)
-        for outage in (one for one in monitor.state.outages if one.is_proved):
+        for outage in (outage for outage in monitor.state.outages if outage.is_proved):
             stated = StatedOutage.of(outage, wall_ns(0))
             true_s = checks.missed_length_s(stated, (Period(*stop_s) for stop_s in stops_s), error_s)
             text = f"outage of {outage.text} from {stated.since - self.start_s:.1f} s, not {true_s or 0:.1f} s"
@@ -386,9 +386,9 @@ class Run:
             is_due=is_due,
         )
         result.found += final
-        if self._has_story:
-            result.story += [
-                f"incident: {one.main.cause_text} {one.nodes}: {one.text()}" for one in monitor.incidents.stated
+        if self._has_trace:
+            result.trace += [
+                f"incident: {item.main.cause_text} {item.nodes}: {item.text()}" for item in monitor.incidents.stated
             ]
 
 
@@ -401,10 +401,10 @@ def _text(answers: frozenset[Hashable] | None) -> str:
     return "a member" if answers is None else " or ".join(sorted(map(str, answers)))
 
 
-def _story(said: dict[str, Hashable], truth: Answers, false: Collection[str]) -> str:
+def _summary(claimed: dict[str, Hashable], truth: Answers, false: Collection[str]) -> str:
     """Return all statements in one line, each with the truth if that is different."""
     parts: dict[str, list[str]] = defaultdict(list)
-    for question, answer in said.items():
+    for question, answer in claimed.items():
         name, _, node = question.partition(" ")
         right = truth.get(question)
         text = str(answer)

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
-from tests.core.cluster.incidents.builders import incident_of
+from tests.support.incidents import incident_of
 from tests.tiers import slow_except
 from tests.tools.truth.incidents import judge_incidents
 from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario
@@ -51,7 +51,7 @@ def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str
     scenario, cause = SCENARIOS[name]
     results = Run(scenario, variant).run()
     assert_nothing_false(results)
-    (result,) = (one for one in results if one.connections == ALL_GATEWAYS)
+    (result,) = (result for result in results if result.connections == ALL_GATEWAYS)
     assert [incident.cause for incident in result.found] == ([cause] if cause else [])
     assert result.incidents.is_right
 

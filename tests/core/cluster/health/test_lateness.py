@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -21,7 +21,7 @@ def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
     for _second in range(12):
         cluster.now_ns += NS // 5
         cluster.run(1)
-    assert "starved" not in [cause for cause, _nodes, _is_over in cluster.story]
+    assert "starved" not in [cause for cause, _nodes, _is_over in cluster.findings]
 
 
 def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:

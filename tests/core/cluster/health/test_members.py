@@ -7,122 +7,124 @@ from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import viewed, watched
-from tests.core.cluster.scene import NS, START_S, THREE, Scene, latency, peer, three_live, types
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
-    scene = three_live()
+    driver = three_live()
     added = {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"}
-    assert types(scene.frame("node1", "peer_change", added)) == ["peer_change"]
-    assert list(scene.state.nodes) == [*THREE, "node4"]
-    assert types(scene.status("node2")) == []
-    assert "node4" in scene.state.nodes
+    assert types(driver.frame("node1", "peer_change", added)) == ["peer_change"]
+    assert list(driver.state.nodes) == [*THREE, "node4"]
+    assert types(driver.status("node2")) == []
+    assert "node4" in driver.state.nodes
     four = (*THREE, "node4")
-    assert types(scene.beat(members=four, but=("node4",))) == []
+    assert types(driver.beat(members=four, but=("node4",))) == []
     removed = {"event_type": "removed", "peer_id": "node4", "peer_address": ""}
-    assert types(scene.frame("node1", "peer_change", removed)) == ["peer_change"]
-    assert list(scene.state.nodes) == list(THREE)
-    assert types(scene.status("node2", members=four)) == []
-    assert list(scene.state.nodes) == list(THREE)
+    assert types(driver.frame("node1", "peer_change", removed)) == ["peer_change"]
+    assert list(driver.state.nodes) == list(THREE)
+    assert types(driver.status("node2", members=four)) == []
+    assert list(driver.state.nodes) == list(THREE)
 
 
 def test_unknown_peer_change_does_not_change_the_members() -> None:
-    scene = three_live()
-    scene.frame("node1", "peer_change", {"event_type": "updated", "peer_id": "node4", "peer_address": "localhost:8004"})
-    assert list(scene.state.nodes) == list(THREE)
+    driver = three_live()
+    driver.frame(
+        "node1", "peer_change", {"event_type": "updated", "peer_id": "node4", "peer_address": "localhost:8004"}
+    )
+    assert list(driver.state.nodes) == list(THREE)
 
 
 def test_missing_peer_change_is_inferred_once() -> None:
-    scene = three_live()
-    scene.wait(5)
+    driver = three_live()
+    driver.wait(5)
     four = (*THREE, "node4")
-    events = scene.beat(members=four, but=("node4",))
+    events = driver.beat(members=four, but=("node4",))
     assert types(events) == ["peer_change"]
     derived = next(event for event in events if event.is_derived)
     assert derived.body == PeerChange("node4", "added")
     assert len(derived.evidence) == 2
-    scene.wait(5)
-    events = scene.beat()
+    driver.wait(5)
+    events = driver.beat()
     assert types(events) == ["peer_change"]
     assert PeerChange("node4", "removed") in [event.body for event in events]
-    assert list(scene.state.nodes) == list(THREE)
+    assert list(driver.state.nodes) == list(THREE)
 
 
 def test_removed_member_has_no_open_gaps() -> None:
-    scene = three_live()
-    scene.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(2)
-    scene.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3"})
-    assert list(scene.state.nodes) == ["node1", "node2"]
-    assert [gap.until_ns for gap in scene.state.gaps] == [None, scene.now_ns]
-    scene.live("node2", "node3")
-    scene.phase("node3", Phase.CLOSED, Cause.ASKED)
-    assert all(gap.until_ns is not None for gap in scene.state.gaps)
+    driver = three_live()
+    driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(2)
+    driver.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3"})
+    assert list(driver.state.nodes) == ["node1", "node2"]
+    assert [gap.until_ns for gap in driver.state.gaps] == [None, driver.now_ns]
+    driver.live("node2", "node3")
+    driver.phase("node3", Phase.CLOSED, Cause.ASKED)
+    assert all(gap.until_ns is not None for gap in driver.state.gaps)
 
 
 def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> None:
-    scene = Scene()
-    scene.live("gw1:8443", "gw3:8443")
-    scene.status("gw1:8443", "Leader", node="node1")
-    scene.status("gw3:8443", node="node3")
-    scene.phase("gw3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(2)
-    scene.frame("gw1:8443", "peer_change", {"event_type": "removed", "peer_id": "node3"})
-    assert [(gap.observer, gap.until_ns) for gap in scene.state.gaps] == [("gw3:8443", scene.now_ns)]
+    driver = FoldDriver()
+    driver.live("gw1:8443", "gw3:8443")
+    driver.status("gw1:8443", "Leader", node="node1")
+    driver.status("gw3:8443", node="node3")
+    driver.phase("gw3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(2)
+    driver.frame("gw1:8443", "peer_change", {"event_type": "removed", "peer_id": "node3"})
+    assert [(gap.observer, gap.until_ns) for gap in driver.state.gaps] == [("gw3:8443", driver.now_ns)]
 
 
 def test_member_known_only_to_the_last_leader_is_not_removed() -> None:
-    scene = Scene()
-    scene.live(*THREE)
-    scene.real_status("node1", "Leader", 3)
-    scene.real_status("node2", term=3)
-    scene.frame("node1", "peer_change", {"event": "added", "peer_id": "node9", "address": ""})
-    scene.wait(5)
-    scene.real_status("node1", "Leader", 3, members=(*THREE, "node9"))
-    scene.real_status("node2", term=3)
-    scene.phase("node1", Phase.BACKOFF, Cause.REFUSED)
-    assert "peer_change" not in types(scene.real_status("node2", "Leader", 4))
-    scene.wait(10)
-    assert "peer_change" not in types(scene.real_status("node2", "Leader", 4))
-    assert list(scene.state.nodes) == list(THREE)  # the leader's list is applied completely anyway
+    driver = FoldDriver()
+    driver.live(*THREE)
+    driver.real_status("node1", "Leader", 3)
+    driver.real_status("node2", term=3)
+    driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node9", "address": ""})
+    driver.wait(5)
+    driver.real_status("node1", "Leader", 3, members=(*THREE, "node9"))
+    driver.real_status("node2", term=3)
+    driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    assert "peer_change" not in types(driver.real_status("node2", "Leader", 4))
+    driver.wait(10)
+    assert "peer_change" not in types(driver.real_status("node2", "Leader", 4))
+    assert list(driver.state.nodes) == list(THREE)  # the leader's list is applied completely anyway
 
 
 def test_first_status_of_a_leader_adds_no_members() -> None:
-    scene = Scene()
-    scene.live("node1", "node2")
-    scene.real_status("node2")
-    assert "peer_change" not in types(scene.real_status("node1", "Leader", members=(*THREE, "node4")))
-    assert list(scene.state.nodes) == [*THREE, "node4"]
+    driver = FoldDriver()
+    driver.live("node1", "node2")
+    driver.real_status("node2")
+    assert "peer_change" not in types(driver.real_status("node1", "Leader", members=(*THREE, "node4")))
+    assert list(driver.state.nodes) == [*THREE, "node4"]
 
 
 def test_first_status_of_a_follower_does_not_change_the_leaders_member_list() -> None:
-    scene = Scene()
-    scene.live("node1", "node2")
-    scene.real_status("node1", "Leader")
-    scene.real_status("node2", members=(*THREE, "node4"))
-    assert list(scene.state.nodes) == list(THREE)
+    driver = FoldDriver()
+    driver.live("node1", "node2")
+    driver.real_status("node1", "Leader")
+    driver.real_status("node2", members=(*THREE, "node4"))
+    assert list(driver.state.nodes) == list(THREE)
 
 
 def test_first_status_without_a_leader_adds_members() -> None:
-    scene = Scene()
-    scene.live("node2", "node3")
-    scene.real_status("node2", members=("node2", "node3"))
-    assert "peer_change" not in types(scene.real_status("node3", members=("node3", "node4")))
-    assert list(scene.state.nodes) == ["node2", "node3", "node4"]
+    driver = FoldDriver()
+    driver.live("node2", "node3")
+    driver.real_status("node2", members=("node2", "node3"))
+    assert "peer_change" not in types(driver.real_status("node3", members=("node3", "node4")))
+    assert list(driver.state.nodes) == ["node2", "node3", "node4"]
 
 
 def test_member_that_was_just_added_again_is_not_unreachable() -> None:
-    scene = watched(*THREE)
-    scene.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "removed"})
-    scene.phase("node3", Phase.BACKOFF, Cause.REFUSED)
-    scene.wait(STATUS_PERIOD_S)
-    scene.beat(members=("node1", "node2"))
-    scene.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "added"})
-    seen = {"node2": scene.now_ns // NS, "node3": START_S}
-    scene.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
-    assert viewed(scene).health.members["node3"].reachability is Reachability.UNKNOWN
+    driver = watched(*THREE)
+    driver.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "removed"})
+    driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
+    driver.wait(STATUS_PERIOD_S)
+    driver.beat(members=("node1", "node2"))
+    driver.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "added"})
+    seen = {"node2": driver.now_ns // NS, "node3": START_S}
+    driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+    assert viewed(driver).health.members["node3"].reachability is Reachability.UNKNOWN
 
 
 @pytest.mark.parametrize("name", ["learner-by-snapshot", "replace-member"])

@@ -4,9 +4,9 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Diagnosis, Phase
-from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.core.cluster.scene import NS, START_S, STOPPED, THREE, Scene, latency, peer, types
+from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, latency, peer, types
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> None:
@@ -23,15 +23,15 @@ def test_node_without_any_report_is_unreachable() -> None:
 @pytest.mark.parametrize("silent", [(), ("node5",), ("node4", "node5")])
 def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
     five, since_s = (*THREE, "node4", "node5"), START_S
-    scene = Scene()
-    scene.live(*five)
+    driver = FoldDriver()
+    driver.live(*five)
     for _number in range(4):
-        scene.wait(STATUS_PERIOD_S)
-        now_s = scene.now_ns // NS
-        scene.beat(commit=now_s - START_S, members=five, but=silent)
+        driver.wait(STATUS_PERIOD_S)
+        now_s = driver.now_ns // NS
+        driver.beat(commit=now_s - START_S, members=five, but=silent)
         seen = {"node2": now_s, "node3": now_s, "node4": since_s, "node5": since_s}
-        scene.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
-    health = viewed(scene).health
+        driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+    health = viewed(driver).health
     for node in ("node4", "node5"):
         expected = Reachability.UNREACHABLE if node in silent else Reachability.PARTITIONED
         assert health.members[node].reachability is expected
@@ -41,84 +41,84 @@ def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
 
 
 def test_stopped_node_is_unreachable_as_its_own_gateway_says() -> None:
-    scene = watched(*THREE)
-    scene.frame("node3", "status", STOPPED)
-    report(scene, lost=("node3",), reporting=("node1", "node2"))
-    assert scene.state.health.members["node3"].reachability is Reachability.UNREACHABLE
+    driver = watched(*THREE)
+    driver.frame("node3", "status", STOPPED)
+    report(driver, lost=("node3",), reporting=("node1", "node2"))
+    assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
 def test_restarted_member_leaves_it_known_that_writes_work() -> None:
-    scene = watched(*THREE)
-    report(scene, lost=("node3",), reporting=("node1", "node2"))
-    scene.live("node3")
-    scene.status("node3")
-    health = viewed(scene).health
+    driver = watched(*THREE)
+    report(driver, lost=("node3",), reporting=("node1", "node2"))
+    driver.live("node3")
+    driver.status("node3")
+    health = viewed(driver).health
     assert health.detail == "node3 is running, but has not responded to node1 recently. Writes work."
 
 
 def test_late_report_shows_when_the_peer_responded_by_the_clock_of_the_gateway() -> None:
-    scene = watched("node1")
+    driver = watched("node1")
     made_s, stamp = START_S + 15, {"timestamp": "2027-01-15T08:00:15Z"}
-    scene.wait(6)
+    driver.wait(6)
     contacts = [peer(node) | {"last_contact_unix": made_s} for node in ("node2", "node3")]
-    scene.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 15}, **stamp)
-    scene.frame("node1", "latency", latency(*contacts), **stamp)
-    assert scene.state.health.level is Health.HEALTHY
+    driver.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 15}, **stamp)
+    driver.frame("node1", "latency", latency(*contacts), **stamp)
+    assert driver.state.health.level is Health.HEALTHY
 
 
 def test_candidate_that_never_wins_may_be_partitioned() -> None:
-    scene = watched(*THREE)
+    driver = watched(*THREE)
     for term in (2, 3):
-        scene.wait(STATUS_PERIOD_S)
+        driver.wait(STATUS_PERIOD_S)
         for node in THREE:
-            scene.status(node, "Candidate", term, leader="")
-    health = viewed(scene).health
+            driver.status(node, "Candidate", term, leader="")
+    health = viewed(driver).health
     assert (health.has_leader, health.tolerance) == (False, None)
     assert {member.reachability for member in health.members.values()} == {Reachability.UNKNOWN}
 
 
 def test_gateway_without_any_message_does_not_affect_its_node() -> None:
-    scene = Scene()
-    scene.phase("node3", Phase.BACKOFF, Cause.REFUSED)
-    scene.live("node1")
-    scene.status("node1", "Leader")
-    assert scene.state.health.leader == "node1"
-    assert not viewed(scene).health.members["node3"].is_lost
+    driver = FoldDriver()
+    driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
+    driver.live("node1")
+    driver.status("node1", "Leader")
+    assert driver.state.health.leader == "node1"
+    assert not viewed(driver).health.members["node3"].is_lost
 
 
 def test_node_stopped_before_its_first_status_has_the_name_of_its_connection() -> None:
-    scene = Scene()
-    scene.live("node1", "node3")
-    scene.status("node1", "Leader")
-    scene.frame("node3", "error", STOPPED)
-    assert scene.state.health.members["node3"].reachability is Reachability.UNREACHABLE
+    driver = FoldDriver()
+    driver.live("node1", "node3")
+    driver.status("node1", "Leader")
+    driver.frame("node3", "error", STOPPED)
+    assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
 def test_only_the_leader_reports_unreachable_peers() -> None:
-    scene = Scene()
-    scene.live("node1", "node2")
-    scene.beat(but=("node3",))
-    scene.wait(1)
+    driver = FoldDriver()
+    driver.live("node1", "node2")
+    driver.beat(but=("node3",))
+    driver.wait(1)
     for reporter in ("node2", "node1"):
-        scene.frame(reporter, "latency", latency(peer("node3", reachable=False, errors=5)))
-        assert viewed(scene).health.members["node3"].is_lost is (reporter == "node1")
+        driver.frame(reporter, "latency", latency(peer("node3", reachable=False, errors=5)))
+        assert viewed(driver).health.members["node3"].is_lost is (reporter == "node1")
 
 
 def test_member_takes_part_although_its_gateway_refuses_connections() -> None:
-    scene = watched(*THREE)
-    scene.phase("node3", Phase.BACKOFF, Cause.REFUSED)
-    health = report(scene, reporting=("node1", "node2"))
+    driver = watched(*THREE)
+    driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
+    health = report(driver, reporting=("node1", "node2"))
     assert (health.members["node3"].reachability, health.level) == (Reachability.REACHABLE, Health.HEALTHY)
-    assert scene.node("node3").is_stale
-    assert "node_unreachable" not in types(scene.events)
+    assert driver.node("node3").is_stale
+    assert "node_unreachable" not in types(driver.events)
 
 
 def test_member_is_reachable_again_only_when_the_leader_hears_it() -> None:
-    scene = watched(*THREE)
-    report(scene, lost=("node3",))
-    assert [name for name in types(scene.events) if name.startswith("node_")] == ["node_unreachable"]
-    report(scene)
-    lost, back = (event for event in scene.events if event.type.startswith("node_"))
+    driver = watched(*THREE)
+    report(driver, lost=("node3",))
+    assert [name for name in types(driver.events) if name.startswith("node_")] == ["node_unreachable"]
+    report(driver)
+    lost, back = (event for event in driver.events if event.type.startswith("node_"))
     assert (lost.node, back.type, back.node) == ("node3", "node_reachable", "node3")
 
 

@@ -7,68 +7,71 @@ from hypothesis import given
 from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
 from helios_desktop.core.model.observation import Observation
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.cluster.test_fold_properties import play, recordings
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
 
 
-def health(scene: Scene) -> dict[tuple[str, str], tuple[LinkHealth, str]]:
-    return {(link.source, link.target): (link.health, link.reason) for link in find_links(viewed(scene))}
+def health(driver: FoldDriver) -> dict[tuple[str, str], tuple[LinkHealth, str]]:
+    return {(link.source, link.target): (link.health, link.reason) for link in find_links(viewed(driver))}
 
 
-def heard(scene: Scene, node: str, p50: float) -> dict[str, object]:
-    return peer(node, p50=p50) | {"last_contact_unix": scene.now_ns // NS}
+def heard(driver: FoldDriver, node: str, p50: float) -> dict[str, object]:
+    return peer(node, p50=p50) | {"last_contact_unix": driver.now_ns // NS}
 
 
-def played(path: Path, until_s: float) -> Scene:
-    scene = Scene()
+def played(path: Path, until_s: float) -> FoldDriver:
+    driver = FoldDriver()
     for observation in captured(path):
         if observation.received_ns <= (START_S + until_s) * NS:
-            scene.see(observation)
-    return scene
+            driver.see(observation)
+    return driver
 
 
 def test_leader_has_a_link_to_each_member() -> None:
-    scene = three_live()
-    scene.wait(1)
-    scene.frame("node1", "latency", latency(heard(scene, "node2", 0.8), heard(scene, "node3", 1.1)))
-    assert health(scene) == {("node1", "node2"): (LinkHealth.HEALTHY, ""), ("node1", "node3"): (LinkHealth.HEALTHY, "")}
-    first, _second = find_links(viewed(scene))
+    driver = three_live()
+    driver.wait(1)
+    driver.frame("node1", "latency", latency(heard(driver, "node2", 0.8), heard(driver, "node3", 1.1)))
+    assert health(driver) == {
+        ("node1", "node2"): (LinkHealth.HEALTHY, ""),
+        ("node1", "node3"): (LinkHealth.HEALTHY, ""),
+    }
+    first, _second = find_links(viewed(driver))
     assert (first.lag, first.latency_ms, first.index) == (0, 0.8, 100)
 
 
 def test_lagging_or_slow_link_has_a_reason() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.status("node1", "Leader", commit=5_000)
-    scene.status("node2", commit=100)
-    scene.status("node3", commit=5_000)
-    scene.frame("node1", "latency", latency(heard(scene, "node2", 1), heard(scene, "node3", 180)))
-    assert health(scene) == {
+    driver = three_live()
+    driver.wait(5)
+    driver.status("node1", "Leader", commit=5_000)
+    driver.status("node2", commit=100)
+    driver.status("node3", commit=5_000)
+    driver.frame("node1", "latency", latency(heard(driver, "node2", 1), heard(driver, "node3", 180)))
+    assert health(driver) == {
         ("node1", "node2"): (LinkHealth.DEGRADED, "lagging"),
         ("node1", "node3"): (LinkHealth.DEGRADED, "slow"),
     }
 
 
 def test_link_without_response_is_broken() -> None:
-    scene = watched(*THREE)
-    report(scene, lost=("node3",))
-    assert health(scene)["node1", "node3"] == (LinkHealth.BROKEN, "partitioned")
+    driver = watched(*THREE)
+    report(driver, lost=("node3",))
+    assert health(driver)["node1", "node3"] == (LinkHealth.BROKEN, "partitioned")
 
 
 def test_links_of_a_leader_without_a_gateway_are_unknown() -> None:
-    scene = Scene()
-    scene.live("node2")
-    scene.status("node2")
-    assert health(scene) == {
+    driver = FoldDriver()
+    driver.live("node2")
+    driver.status("node2")
+    assert health(driver) == {
         ("node1", "node2"): (LinkHealth.UNKNOWN, "not reported"),
         ("node1", "node3"): (LinkHealth.UNKNOWN, "not reported"),
     }
 
 
 def test_match_index_from_a_go_gateway_is_the_index_of_the_link(captures: Path) -> None:
-    scene = played(captures / "steady_leader_60s_query.jsonl", 30)
-    links = find_links(viewed(scene))
+    driver = played(captures / "steady_leader_60s_query.jsonl", 30)
+    links = find_links(viewed(driver))
     assert [(link.source, link.target, link.health) for link in links] == [
         ("node-3", "node-1", LinkHealth.HEALTHY),
         ("node-3", "node-2", LinkHealth.HEALTHY),
@@ -91,8 +94,8 @@ def test_links_connect_members_without_duplicates(recording: list[Observation]) 
 
 
 def test_members_without_a_leader_have_no_links() -> None:
-    scene = Scene()
-    scene.live(*THREE)
+    driver = FoldDriver()
+    driver.live(*THREE)
     for node in THREE:
-        scene.status(node, leader="")
-    assert find_links(viewed(scene)) == ()
+        driver.status(node, leader="")
+    assert find_links(viewed(driver)) == ()

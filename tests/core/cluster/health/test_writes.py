@@ -6,74 +6,74 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
-from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.reporting import report, watched
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver
+from tests.support.polled_cluster import PolledCluster
 
 
-def lead(scene: Scene, commit: int, last_log: int) -> Writes:
+def lead(driver: FoldDriver, commit: int, last_log: int) -> Writes:
     """Return the verdict one period after a status of the leader, which hears both followers."""
     indices = {"last_log": last_log, "last_log_term": 1, "commit_index": commit, "applied_index": commit}
-    peers = [{"id": node, "latency": {"last_contact_unix": scene.now_ns // NS}} for node in THREE[1:]]
-    scene.real_status("node1", "Leader", indices=indices, peers=peers)
-    scene.wait(STATUS_PERIOD_S)
-    return scene.state.health.writes
+    peers = [{"id": node, "latency": {"last_contact_unix": driver.now_ns // NS}} for node in THREE[1:]]
+    driver.real_status("node1", "Leader", indices=indices, peers=peers)
+    driver.wait(STATUS_PERIOD_S)
+    return driver.state.health.writes
 
 
 def test_leader_without_writes_is_idle_and_healthy() -> None:
-    scene = Scene()
-    scene.live("node1")
-    verdicts = [lead(scene, 100, 100) for _status in range(12)]
+    driver = FoldDriver()
+    driver.live("node1")
+    verdicts = [lead(driver, 100, 100) for _status in range(12)]
     assert Writes.WORKING not in verdicts
-    assert (verdicts[-1], scene.state.health.level) == (Writes.IDLE, Health.HEALTHY)
-    assert lead(scene, 101, 101) is Writes.WORKING
+    assert (verdicts[-1], driver.state.health.level) == (Writes.IDLE, Health.HEALTHY)
+    assert lead(driver, 101, 101) is Writes.WORKING
 
 
 def test_rare_writes_do_not_flicker() -> None:
-    scene = Scene()
-    scene.live("node1")
-    verdicts = [lead(scene, 100 + number // 2, 100 + number // 2) for number in range(16)]
+    driver = FoldDriver()
+    driver.live("node1")
+    verdicts = [lead(driver, 100 + number // 2, 100 + number // 2) for number in range(16)]
     assert set(verdicts[8:]) == {Writes.WORKING}  # after three pauses, their length is known
 
 
 def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
-    scene = Scene()
-    scene.live("node1")
-    lead(scene, 90, 90)
-    lead(scene, 100, 100)
-    verdicts = [lead(scene, 100, 101) for _status in range(4)]
+    driver = FoldDriver()
+    driver.live("node1")
+    lead(driver, 90, 90)
+    lead(driver, 100, 100)
+    verdicts = [lead(driver, 100, 101) for _status in range(4)]
     assert verdicts[0] is not Writes.STOPPED  # the entry may have been appended just before
-    assert (verdicts[-1], scene.state.health.level) == (Writes.STOPPED, Health.CRITICAL)
-    assert lead(scene, 101, 101) is Writes.WORKING
-    (outage,) = scene.state.outages
+    assert (verdicts[-1], driver.state.health.level) == (Writes.STOPPED, Health.CRITICAL)
+    assert lead(driver, 101, 101) is Writes.WORKING
+    (outage,) = driver.state.outages
     assert (outage.is_leaderless, outage.ended_ns is None) == (False, False)
 
 
 def test_waiting_entries_of_a_follower_prove_nothing() -> None:
-    scene = Scene()
-    scene.live("node2")
+    driver = FoldDriver()
+    driver.live("node2")
     indices = {"last_log": 867, "last_log_term": 1, "commit_index": 41, "applied_index": 41}
     for _status in range(6):
-        scene.real_status("node2", indices=indices)
-        scene.wait(STATUS_PERIOD_S)
-        assert scene.state.health.writes is not Writes.STOPPED
+        driver.real_status("node2", indices=indices)
+        driver.wait(STATUS_PERIOD_S)
+        assert driver.state.health.writes is not Writes.STOPPED
 
 
 def test_no_quorum_stops_writes() -> None:
-    scene = watched(*THREE)
+    driver = watched(*THREE)
     for node in ("node2", "node3"):
-        scene.frame(node, "error", STOPPED)
-    health = report(scene, lost=("node2", "node3"), reporting=("node1",), is_writing=False)
+        driver.frame(node, "error", STOPPED)
+    health = report(driver, lost=("node2", "node3"), reporting=("node1",), is_writing=False)
     assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.STOPPED, None)
 
 
 def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum() -> None:
-    scene = watched("node3")
+    driver = watched("node3")
     for term in range(2, 8):
-        scene.status("node3", "Candidate", term, leader="")
-        scene.wait(STATUS_PERIOD_S)
-    assert (scene.state.health.writes, scene.state.health.level) == (Writes.UNKNOWN, Health.CRITICAL)
-    assert not any(outage.is_proved for outage in scene.state.outages)
+        driver.status("node3", "Candidate", term, leader="")
+        driver.wait(STATUS_PERIOD_S)
+    assert (driver.state.health.writes, driver.state.health.level) == (Writes.UNKNOWN, Health.CRITICAL)
+    assert not any(outage.is_proved for outage in driver.state.outages)
 
 
 @pytest.mark.parametrize("login_s", range(1, 9))

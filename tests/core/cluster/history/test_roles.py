@@ -9,94 +9,94 @@ from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
-from tests.core.cluster.scene import NS, START_S, STOPPED, THREE, Scene, three_live
+from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, three_live
 
 START_NS = START_S * NS
-Story = list[tuple[str, int | None, int, int]]
+Roles = list[tuple[str, int | None, int, int]]
 
 
-def story(scene: Scene, node: str) -> Story:
+def roles_of(driver: FoldDriver, node: str) -> Roles:
     """Return role, term, first and last second of each span."""
     return [
-        (one.role.value, one.term, (one.since_ns - START_NS) // NS, (one.until_ns - START_NS) // NS)
-        for one in role_intervals(scene.state.role_spans[node], scene.now_ns)
+        (interval.role.value, interval.term, (interval.since_ns - START_NS) // NS, (interval.until_ns - START_NS) // NS)
+        for interval in role_intervals(driver.state.role_spans[node], driver.now_ns)
     ]
 
 
 def test_election_changes_the_role_history_of_each_node() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
-    scene.wait(1)
-    scene.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
-    scene.wait(1)
-    scene.beat("node2", 2)
-    scene.wait(3)
-    assert story(scene, "node1") == [("leader", 1, 0, 6), ("unknown", None, 6, 7), ("follower", 2, 7, 10)]
-    assert story(scene, "node2") == [("follower", 1, 0, 5), ("candidate", 2, 5, 6), ("leader", 2, 6, 10)]
+    driver = three_live()
+    driver.wait(5)
+    driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
+    driver.wait(1)
+    driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
+    driver.wait(1)
+    driver.beat("node2", 2)
+    driver.wait(3)
+    assert roles_of(driver, "node1") == [("leader", 1, 0, 6), ("unknown", None, 6, 7), ("follower", 2, 7, 10)]
+    assert roles_of(driver, "node2") == [("follower", 1, 0, 5), ("candidate", 2, 5, 6), ("leader", 2, 6, 10)]
 
 
 def test_role_is_unknown_without_a_status() -> None:
-    scene = three_live()
-    scene.wait(3)
+    driver = three_live()
+    driver.wait(3)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(20)
-    scene.live(*THREE)
-    scene.beat()
-    scene.wait(2)
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(20)
+    driver.live(*THREE)
+    driver.beat()
+    driver.wait(2)
     # The last status is evidence until the next one is overdue.
-    assert story(scene, "node3") == [("follower", 1, 0, 8), ("unknown", None, 8, 23), ("follower", 1, 23, 25)]
+    assert roles_of(driver, "node3") == [("follower", 1, 0, 8), ("unknown", None, 8, 23), ("follower", 1, 23, 25)]
 
 
 def test_stopped_node_is_unreachable_without_a_term() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.beat(but=("node3",))
-    scene.frame("node3", "error", STOPPED)
-    scene.wait(2)
-    last = role_intervals(scene.state.role_spans["node3"], scene.now_ns)[-1]
+    driver = three_live()
+    driver.wait(5)
+    driver.beat(but=("node3",))
+    driver.frame("node3", "error", STOPPED)
+    driver.wait(2)
+    last = role_intervals(driver.state.role_spans["node3"], driver.now_ns)[-1]
     assert (last.reachability, last.term) == (Reachability.UNREACHABLE, None)
 
 
 def test_removed_member_keeps_its_role_history() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3"})
-    scene.wait(5)
-    assert "node3" not in scene.state.nodes
-    assert story(scene, "node3") == [("follower", 1, 0, 5)]
-    scene.frame("node1", "peer_change", {"event_type": "added", "peer_id": "node3"})
-    scene.beat()
-    scene.wait(1)
-    assert story(scene, "node3") == [("follower", 1, 0, 5), ("follower", 1, 10, 11)]
+    driver = three_live()
+    driver.wait(5)
+    driver.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3"})
+    driver.wait(5)
+    assert "node3" not in driver.state.nodes
+    assert roles_of(driver, "node3") == [("follower", 1, 0, 5)]
+    driver.frame("node1", "peer_change", {"event_type": "added", "peer_id": "node3"})
+    driver.beat()
+    driver.wait(1)
+    assert roles_of(driver, "node3") == [("follower", 1, 0, 5), ("follower", 1, 10, 11)]
 
 
 def test_cluster_reset_ends_the_role_history() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.status("node1", "Leader", 7)
-    scene.wait(5)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.live("node1")
-    scene.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
-    scene.wait(3)
-    assert story(scene, "node3") == [("unknown", None, 0, 5)]
-    assert story(scene, "node1") == [("leader", 7, 0, 5), ("follower", 1, 5, 8)]
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.status("node1", "Leader", 7)
+    driver.wait(5)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.live("node1")
+    driver.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
+    driver.wait(3)
+    assert roles_of(driver, "node3") == [("unknown", None, 0, 5)]
+    assert roles_of(driver, "node1") == [("leader", 7, 0, 5), ("follower", 1, 5, 8)]
 
 
 def test_role_history_stays_the_same_object_if_no_role_changes() -> None:
-    scene = three_live()
-    spans = scene.state.role_spans
-    scene.wait(5)
-    scene.beat(commit=200)
-    assert scene.node("node1").commit_index == 200
-    assert scene.state.role_spans is spans
+    driver = three_live()
+    spans = driver.state.role_spans
+    driver.wait(5)
+    driver.beat(commit=200)
+    assert driver.node("node1").commit_index == 200
+    assert driver.state.role_spans is spans
 
 
 def test_checkpoint_contains_role_history() -> None:
-    scene = three_live()
-    assert restore(store(scene.state)).role_spans == scene.state.role_spans
+    driver = three_live()
+    assert restore(store(driver.state)).role_spans == driver.state.role_spans
 
 
 def seen(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:

@@ -4,71 +4,71 @@ from helios_desktop.core.cluster.history.roles import leadership_intervals, unkn
 from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.scene import NS, START_S, THREE, Scene, three_live
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, three_live
 
 START_NS = START_S * NS
 
 
-def story(scene: Scene) -> list[tuple[str | None, bool, int, int]]:
+def leaders_of(driver: FoldDriver) -> list[tuple[str | None, bool, int, int]]:
     """Return leader, whether it is known, first and last second of each period."""
     return [
         (lead.leader, lead.is_known, (lead.since_ns - START_NS) // NS, (lead.until_ns - START_NS) // NS)
-        for lead in leadership_intervals(scene.state)
+        for lead in leadership_intervals(driver.state)
     ]
 
 
-def election() -> Scene:
+def election() -> FoldDriver:
     """Play a cluster with node1 as leader for 10 s, none for 5 s, and node2 for 5 s."""
-    scene = three_live()
-    scene.wait(5)
-    scene.beat()
-    scene.wait(5)
-    scene.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 2})
-    scene.wait(5)
-    scene.beat("node2", 2)
-    scene.wait(5)
-    scene.beat("node2", 2)
-    return scene
+    driver = three_live()
+    driver.wait(5)
+    driver.beat()
+    driver.wait(5)
+    driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 2})
+    driver.wait(5)
+    driver.beat("node2", 2)
+    driver.wait(5)
+    driver.beat("node2", 2)
+    return driver
 
 
 def test_election_that_no_report_shows_is_unknown() -> None:
-    scene = election()
+    driver = election()
     # The new leader was a candidate at 10 s. When it won within the next 5 s is unknown.
-    assert story(scene) == [("node1", True, 0, 10), (None, False, 10, 15), ("node2", True, 15, 20)]
-    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, None, 2]
-    assert all(lead.outage is None for lead in leadership_intervals(scene.state))
+    assert leaders_of(driver) == [("node1", True, 0, 10), (None, False, 10, 15), ("node2", True, 15, 20)]
+    assert [lead.term for lead in leadership_intervals(driver.state)] == [1, None, 2]
+    assert all(lead.outage is None for lead in leadership_intervals(driver.state))
 
 
 def test_leader_is_unknown_during_a_blind_span() -> None:
-    scene = election()
-    scene.wait(2)
+    driver = election()
+    driver.wait(2)
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(20)
-    assert story(scene)[2:] == [("node2", True, 15, 20), (None, False, 20, 42)]  # known until the last status
-    scene.live(*THREE)
-    scene.beat("node2", 2)
-    scene.wait(3)
-    assert story(scene)[2:] == [("node2", True, 15, 20), (None, False, 20, 42), ("node2", True, 42, 45)]
-    assert unknown_ns(scene.state, 0, scene.now_ns) == 22 * NS
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(20)
+    assert leaders_of(driver)[2:] == [("node2", True, 15, 20), (None, False, 20, 42)]  # known until the last status
+    driver.live(*THREE)
+    driver.beat("node2", 2)
+    driver.wait(3)
+    assert leaders_of(driver)[2:] == [("node2", True, 15, 20), (None, False, 20, 42), ("node2", True, 42, 45)]
+    assert unknown_ns(driver.state, 0, driver.now_ns) == 22 * NS
 
 
 def test_blind_spans_split_leaderships() -> None:
-    scene = Scene()
+    driver = FoldDriver()
     for term, leader in ((1, "node1"), (2, "node2")):
         for _beat in range(2):
-            scene.live(*THREE)
-            scene.beat(leader, term)
-            scene.wait(5)
-            scene.beat(leader, term)
+            driver.live(*THREE)
+            driver.beat(leader, term)
+            driver.wait(5)
+            driver.beat(leader, term)
             for node in THREE:
-                scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-            scene.wait(5)
+                driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+            driver.wait(5)
     leaders = ("node1", None, "node1", None, "node2", None, "node2", None)
-    assert story(scene) == [
+    assert leaders_of(driver) == [
         (leader, leader is not None, 5 * number, 5 * number + 5) for number, leader in enumerate(leaders)
     ]
-    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, None, 1, None, 2, None, 2, None]
+    assert [lead.term for lead in leadership_intervals(driver.state)] == [1, None, 1, None, 2, None, 2, None]
 
 
 def test_nothing_is_known_before_the_first_status() -> None:
@@ -76,15 +76,15 @@ def test_nothing_is_known_before_the_first_status() -> None:
 
 
 def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.real_status("node1", "Leader")
-    scene.wait(5)
-    scene.real_status("node1", "Candidate", 2)
-    scene.wait(5)
-    scene.real_status("node1", "Follower", 3)
-    scene.wait(5)
-    assert story(scene) == [("node1", True, 0, 5), (None, False, 5, 15)]
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.real_status("node1", "Leader")
+    driver.wait(5)
+    driver.real_status("node1", "Candidate", 2)
+    driver.wait(5)
+    driver.real_status("node1", "Follower", 3)
+    driver.wait(5)
+    assert leaders_of(driver) == [("node1", True, 0, 5), (None, False, 5, 15)]
 
 
 def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
@@ -95,7 +95,7 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
         outages=(outage, Outage((20, 21), 25, 26), Outage((30, 31), 35, is_leaderless=True, is_proved=False)),
         blind_spans=(BlindSpan(37),),
     )
-    assert [(one.leader, one.is_known, one.until_ns, one.outage) for one in leadership_intervals(state)] == [
+    assert [(item.leader, item.is_known, item.until_ns, item.outage) for item in leadership_intervals(state)] == [
         ("node1", True, 11, None),
         (None, True, 14, outage),
         (None, False, 17, None),

@@ -25,7 +25,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.scene import START_S, STOPPED, Scene, latency, peer, three_live
+from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
 
 RATE = SeriesKey("commit_rate", "", "value")
 
@@ -37,8 +37,8 @@ def filled(count: int) -> Series:
     return series
 
 
-def rates(scene: Scene) -> list[SeriesKey]:
-    return [key for key in scene.series.keys() if key.kind == "commit_rate"]  # noqa: SIM118 - no mapping
+def rates(driver: FoldDriver) -> list[SeriesKey]:
+    return [key for key in driver.series.keys() if key.kind == "commit_rate"]  # noqa: SIM118 - no mapping
 
 
 def breaks(series: Series | None) -> list[float]:
@@ -99,33 +99,33 @@ def test_breaks_are_dropped_with_their_samples() -> None:
 
 
 def test_commit_rate_comes_from_the_leaders_status() -> None:
-    scene = three_live()
+    driver = three_live()
     for commit in (150, 250):
-        scene.wait(5)
-        scene.beat(commit=commit)
-    series = scene.series.get(RATE)
+        driver.wait(5)
+        driver.beat(commit=commit)
+    series = driver.series.get(RATE)
     assert series is not None
     assert series.values.tolist() == [10.0, 20.0]
     assert series.times_s.tolist() == [START_S + 5, START_S + 10]
-    assert rates(scene) == [RATE]
+    assert rates(driver) == [RATE]
 
 
 def test_latency_series_come_only_from_the_leader() -> None:
-    scene = three_live()
+    driver = three_live()
     reported = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
     for reported_peer in reported["peers"].values():
         reported_peer["append_entries"]["p99_value_ms"] = 3.0
     reported["aggregated"]["append_entries"] = reported["peers"]["node2"]["append_entries"]
     reported["aggregated"]["request_vote"] = {**reported["peers"]["node2"]["append_entries"], "count": 0}
-    scene.frame("node1", "latency", reported)
-    scene.frame("node2", "latency", reported)
-    keys = scene.series.keys()
+    driver.frame("node1", "latency", reported)
+    driver.frame("node2", "latency", reported)
+    keys = driver.series.keys()
     assert {(key.kind, key.name, key.stat) for key in keys if key.stat != "value"} == {
         (kind, name, stat)
         for kind, name in (("rpc", "append_entries"), ("peer", "node2"), ("peer", "node3"))
         for stat in ("p50", "p99", "avg", "min", "max")
     }
-    series = scene.series.get(SeriesKey("peer", "node3", "p50"))
+    series = driver.series.get(SeriesKey("peer", "node3", "p50"))
     assert series is not None
     assert series.values.tolist() == [2.5]
 
@@ -162,149 +162,149 @@ def mixed(p50: float) -> dict[str, Any]:
 
 
 def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.real_status("node1", "Leader")
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.real_status("node1", "Leader")
     for votes in (2, 3, 3):
-        scene.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
-    found = {(key.name, key.rpc): scene.series.get(key) for key in scene.series.keys() if key.stat == "p50"}  # noqa: SIM118
+        driver.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
+    found = {(key.name, key.rpc): driver.series.get(key) for key in driver.series.keys() if key.stat == "p50"}  # noqa: SIM118
     values = {key: series.values.tolist() for key, series in found.items() if series is not None}
     assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
 
 def test_mix_of_all_rpcs_has_its_own_series() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.real_status("node1", "Leader", **mixed(3.0))
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.real_status("node1", "Leader", **mixed(3.0))
     for p50 in (1.5, 1.6):
-        scene.wait(1)
-        scene.rest("node1", RestCall.LATENCY, by_rest(p50))
-    scene.wait(3)
-    scene.real_status("node1", "Leader", **mixed(3.0))  # there is better, recent latency from REST
+        driver.wait(1)
+        driver.rest("node1", RestCall.LATENCY, by_rest(p50))
+    driver.wait(3)
+    driver.real_status("node1", "Leader", **mixed(3.0))  # there is better, recent latency from REST
     for _beat in range(4):
-        scene.wait(4)
-        scene.real_status("node1", "Leader", **mixed(3.5))
+        driver.wait(4)
+        driver.real_status("node1", "Leader", **mixed(3.5))
     mix = SeriesKey("peer", "node2", "p50", rpc=ALL_RPCS)
-    assert (values(scene, mix), values(scene, replace(mix, rpc=""))) == ([3.0, 3.5], [1.5, 1.6])
-    assert breaks(scene.series.get(mix)) == [21]
+    assert (values(driver, mix), values(driver, replace(mix, rpc=""))) == ([3.0, 3.5], [1.5, 1.6])
+    assert breaks(driver.series.get(mix)) == [21]
 
 
 def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
-    scene = three_live()
+    driver = three_live()
     for contact_s in (1, 2, 2, 2, 5):
-        scene.wait(1)
-        scene.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": int(START_S) + contact_s}))
-    series = scene.series.get(SeriesKey("peer", "node2", "p50"))
+        driver.wait(1)
+        driver.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": int(START_S) + contact_s}))
+    series = driver.series.get(SeriesKey("peer", "node2", "p50"))
     assert series is not None
     assert (series.times_s - START_S).tolist() == [1, 2, 5]
 
 
 def test_metric_is_not_repeated_while_its_topic_is_off_or_before_it_is_reported_again() -> None:
-    scene = three_live()
-    scene.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
+    driver = three_live()
+    driver.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
     for topics in (ALL_TOPICS, ALL_TOPICS - {Topic.CUSTOM_METRICS}, ALL_TOPICS):
-        scene.text("node1", subscribe_frame(topics), Kind.SENT)
-        scene.wait(5)
-        scene.status("node1", "Leader")
-    series = scene.series.get(SeriesKey("gauge", "queue", "value", "node1"))
+        driver.text("node1", subscribe_frame(topics), Kind.SENT)
+        driver.wait(5)
+        driver.status("node1", "Leader")
+    series = driver.series.get(SeriesKey("gauge", "queue", "value", "node1"))
     assert series is not None
     assert series.last_s <= START_S + 5
 
 
 def test_series_have_a_break_at_each_gap() -> None:
-    scene = three_live()
+    driver = three_live()
     reported = latency(peer("node2"))
     key = SeriesKey("peer", "node2", "p50")
     for _ in range(3):
-        scene.wait(1)
-        scene.frame("node1", "latency", reported)
-    assert breaks(scene.series.get(key)) == []
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(1)
-    scene.live("node1")
-    scene.status("node1", "Leader")
-    scene.frame("node1", "latency", reported)
-    assert breaks(scene.series.get(key)) == [4]
-    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT)
-    scene.wait(1)
-    scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
-    scene.wait(1)
-    scene.frame("node1", "latency", reported)
-    assert breaks(scene.series.get(key)) == [4, 6]
+        driver.wait(1)
+        driver.frame("node1", "latency", reported)
+    assert breaks(driver.series.get(key)) == []
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(1)
+    driver.live("node1")
+    driver.status("node1", "Leader")
+    driver.frame("node1", "latency", reported)
+    assert breaks(driver.series.get(key)) == [4]
+    driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT)
+    driver.wait(1)
+    driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    driver.wait(1)
+    driver.frame("node1", "latency", reported)
+    assert breaks(driver.series.get(key)) == [4, 6]
 
 
 def test_no_commit_rate_across_a_restart_or_gap() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.status("node1", "Leader", commit=5)
-    assert rates(scene) == []
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(2)
-    scene.live("node1")
-    scene.status("node1", "Leader", commit=500)
-    assert rates(scene) == []
+    driver = three_live()
+    driver.wait(5)
+    driver.status("node1", "Leader", commit=5)
+    assert rates(driver) == []
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(2)
+    driver.live("node1")
+    driver.status("node1", "Leader", commit=500)
+    assert rates(driver) == []
 
 
 def test_new_leader_begins_a_new_segment() -> None:
-    scene = three_live()
+    driver = three_live()
     for commit in (110, 120):
-        scene.wait(5)
-        scene.beat(commit=commit)
+        driver.wait(5)
+        driver.beat(commit=commit)
     for commit in (130, 140):
-        scene.wait(5)
-        scene.beat("node2", 2, commit)
-    assert breaks(scene.series.get(RATE)) == [15]
+        driver.wait(5)
+        driver.beat("node2", 2, commit)
+    assert breaks(driver.series.get(RATE)) == [15]
 
 
 def test_values_of_a_follower_stand_in_without_a_leader() -> None:
-    scene = Scene()
-    scene.live("node2")
+    driver = FoldDriver()
+    driver.live("node2")
     for commit in (100, 150):
-        scene.status("node2", commit=commit)
-        scene.wait(5)
-    assert rates(scene) == [RATE]
+        driver.status("node2", commit=commit)
+        driver.wait(5)
+    assert rates(driver) == [RATE]
 
 
 def test_key_without_samples_has_no_series() -> None:
     assert SeriesStore().get(RATE) is None
 
 
-def values(scene: Scene, key: SeriesKey) -> list[float]:
-    series = scene.series.get(key)
+def values(driver: FoldDriver, key: SeriesKey) -> list[float]:
+    series = driver.series.get(key)
     return [] if series is None else series.values.tolist()
 
 
 def test_follower_lag_is_updated_in_each_status_period_and_unknown_while_it_is_down() -> None:
-    scene = three_live()
+    driver = three_live()
     for behind in (30, 20):
-        scene.wait(5)
-        scene.status("node1", "Leader", commit=500)
-        scene.status("node2", commit=500 - behind)
-        scene.tick()
-    assert values(scene, SeriesKey("lag", "node2", "value"))[-2:] == [30, 20]
-    assert values(scene, SeriesKey("lag", "node1", "value")) == []
-    before = values(scene, SeriesKey("lag", "node3", "value"))
-    scene.frame("node3", "error", STOPPED)
-    scene.wait(5)
-    scene.status("node1", "Leader", commit=600)
-    assert values(scene, SeriesKey("lag", "node3", "value")) == before
+        driver.wait(5)
+        driver.status("node1", "Leader", commit=500)
+        driver.status("node2", commit=500 - behind)
+        driver.tick()
+    assert values(driver, SeriesKey("lag", "node2", "value"))[-2:] == [30, 20]
+    assert values(driver, SeriesKey("lag", "node1", "value")) == []
+    before = values(driver, SeriesKey("lag", "node3", "value"))
+    driver.frame("node3", "error", STOPPED)
+    driver.wait(5)
+    driver.status("node1", "Leader", commit=600)
+    assert values(driver, SeriesKey("lag", "node3", "value")) == before
 
 
 def test_lag_of_another_leader_begins_a_new_segment() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.beat(commit=120)
-    scene.wait(5)
-    scene.beat("node2", 2, 130)
-    assert breaks(scene.series.get(SeriesKey("lag", "node3", "value"))) == [10]
+    driver = three_live()
+    driver.wait(5)
+    driver.beat(commit=120)
+    driver.wait(5)
+    driver.beat("node2", 2, 130)
+    assert breaks(driver.series.get(SeriesKey("lag", "node3", "value"))) == [10]
 
 
 def test_term_series_rises_with_its_message() -> None:
-    scene = three_live()
-    scene.wait(7)
-    scene.beat("node2", 2, 130)
-    scene.wait(5)
-    series = scene.series.get(SeriesKey("term", "", "value"))
+    driver = three_live()
+    driver.wait(7)
+    driver.beat("node2", 2, 130)
+    driver.wait(5)
+    series = driver.series.get(SeriesKey("term", "", "value"))
     assert series is not None
     assert [(at - START_S, term) for at, term in zip(series.times_s, series.values, strict=True)] == [
         (0, 1), (1, 1), (5, 1), (7, 2), (10, 2),
@@ -312,16 +312,16 @@ def test_term_series_rises_with_its_message() -> None:
 
 
 def test_merged_series_have_a_break_at_a_blind_span() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.beat(commit=110)
+    driver = three_live()
+    driver.wait(5)
+    driver.beat(commit=110)
     for node in ("node1", "node2", "node3"):
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(2)
-    scene.live("node1", "node2", "node3")
-    scene.beat(commit=120)
-    scene.wait(3)
-    assert breaks(scene.series.get(SeriesKey("term", "", "value"))) == [10]
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(2)
+    driver.live("node1", "node2", "node3")
+    driver.beat(commit=120)
+    driver.wait(3)
+    assert breaks(driver.series.get(SeriesKey("term", "", "value"))) == [10]
 
 
 def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() -> None:
@@ -338,65 +338,65 @@ def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() 
 
 
 def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     for count in (100, 150):
-        scene.wait(1)
-        scene.status("node1")
-        scene.frame("node1", "custom_metrics", {
+        driver.wait(1)
+        driver.status("node1")
+        driver.frame("node1", "custom_metrics", {
             "requests": {"type": "counter", "value": count}, "depth": {"type": "gauge", "value": 7},
         })  # fmt: skip
-        scene.wait(4)
-    scene.status("node1")
-    scene.wait(5)
-    requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
+        driver.wait(4)
+    driver.status("node1")
+    driver.wait(5)
+    requests = driver.series.get(SeriesKey("counter", "requests", "value", "node1"))
     assert requests is not None
     assert requests.values.tolist() == [100, 150, 150]
     assert [at - START_S for at in requests.times_s] == [1, 6, 14]
-    assert values(scene, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7, 7]
+    assert values(driver, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7, 7]
 
 
 def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
-    scene, passed_s = Scene(), 0
-    scene.live("node1")
+    driver, passed_s = FoldDriver(), 0
+    driver.live("node1")
     for wait_s in (4, 6, 4, 6, 4, 6):
-        scene.wait(wait_s)
+        driver.wait(wait_s)
         passed_s += wait_s
-        scene.status("node1")
-        scene.frame("node1", "custom_metrics", {"requests": {"type": "counter", "value": 20 * passed_s}})
-    requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
+        driver.status("node1")
+        driver.frame("node1", "custom_metrics", {"requests": {"type": "counter", "value": 20 * passed_s}})
+    requests = driver.series.get(SeriesKey("counter", "requests", "value", "node1"))
     assert requests is not None
     assert (requests.values / (requests.times_s - START_S)).tolist() == [20] * 6
 
 
 def test_number_of_metric_series_is_limited() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.status("node1")
-    scene.wait(4)
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.status("node1")
+    driver.wait(4)
     reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_METRICS + 9)}
-    scene.frame("node1", "custom_metrics", reported)
-    scene.wait(1)
-    assert sum(key.kind == "gauge" for key in scene.series.keys()) == MAX_METRICS  # noqa: SIM118 - no mapping
+    driver.frame("node1", "custom_metrics", reported)
+    driver.wait(1)
+    assert sum(key.kind == "gauge" for key in driver.series.keys()) == MAX_METRICS  # noqa: SIM118 - no mapping
 
 
 def test_counter_has_no_peak_when_its_node_is_back() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     for wait_s, count in ((1, 0), (5, 100), (60, 1_300), (5, 1_400)):
-        scene.wait(wait_s - 1)
-        scene.status("node1")
-        scene.wait(1)
-        scene.frame("node1", "custom_metrics", {"seconds": {"type": "histogram", "value": count}})
-    observed = scene.series.get(SeriesKey("counter", "seconds", "value", "node1"))
+        driver.wait(wait_s - 1)
+        driver.status("node1")
+        driver.wait(1)
+        driver.frame("node1", "custom_metrics", {"seconds": {"type": "histogram", "value": count}})
+    observed = driver.series.get(SeriesKey("counter", "seconds", "value", "node1"))
     assert observed is not None
     assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
     assert observed.breaks_s.tolist() == [observed.times_s[-2]]
 
 
 def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
-    scene = three_live()
+    driver = three_live()
     for wait_s, commit in ((5, 200), (1, 200), (4, 300), (1, 300), (1, 300), (1, 300)):
-        scene.wait(wait_s)
-        scene.beat(commit=commit)
-    assert values(scene, RATE) == [20, 20, 0]
+        driver.wait(wait_s)
+        driver.beat(commit=commit)
+    assert values(driver, RATE) == [20, 20, 0]

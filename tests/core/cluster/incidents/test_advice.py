@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.incidents.builders import steps_for
-from tests.core.cluster.scene import three_live
+from tests.support.fold_driver import three_live
+from tests.support.incidents import steps_for
 
 
 def test_both_ends_of_the_network_can_be_told_apart() -> None:

@@ -18,7 +18,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.incidents.builders import incident_of
+from tests.support.incidents import incident_of
 from tests.tiers import slow_except
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
@@ -44,21 +44,23 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
 
 
 def check_wording(description: IncidentDescription) -> None:
-    told = [description.title, description.why, *(" ".join(one[:2]) for one in description.evidence)]
+    told = [description.title, description.why, *(" ".join(item[:2]) for item in description.evidence)]
     texts = [
         *told,
         *description.impact,
-        *(one.what for one in description.marks),
-        *(one.what for one in description.steps),
+        *(mark.what for mark in description.marks),
+        *(step.what for step in description.steps),
     ]
-    sentences = Counter(one.strip(". ") for text in texts for one in text.split(". ") if one.strip())
-    assert [one for one, count in sentences.items() if count > 1 and not one.startswith(("The same", "Its up"))] == []
+    sentences = Counter(item.strip(". ") for text in texts for item in text.split(". ") if item.strip())
+    assert [
+        item for item, count in sentences.items() if count > 1 and not item.startswith(("The same", "Its up"))
+    ] == []
     assert description.why
     times = [line.what.partition(": ")[0] for line in description.evidence]
     assert times == sorted(times)
     assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), description.text
-    assert [one.at_ns for one in description.marks] == sorted(one.at_ns for one in description.marks)
-    assert all(description.range_ns[0] <= one.at_ns <= description.range_ns[1] for one in description.marks)
+    assert [mark.at_ns for mark in description.marks] == sorted(mark.at_ns for mark in description.marks)
+    assert all(description.range_ns[0] <= mark.at_ns <= description.range_ns[1] for mark in description.marks)
     assert description.range_ns[1] - description.range_ns[0] >= 60 * NS - 1
     if description.incident.until_ns is not None:
         assert not _PRESENT.search(description.title), description.text
@@ -68,14 +70,14 @@ def check_wording(description: IncidentDescription) -> None:
 @pytest.mark.parametrize("name", slow_except(FAULTS, "power-off-leader", "quota-exceeded"))
 def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
-    stories = [describe_incident(one, state, UTC) for one in incidents]
-    for description in stories:
+    descriptions = [describe_incident(incident, state, UTC) for incident in incidents]
+    for description in descriptions:
         check_wording(description)
-        assert description.incident.is_planned or any(one.message for one in description.evidence), description.text
+        assert description.incident.is_planned or any(item.message for item in description.evidence), description.text
         for mark in description.marks:
             if mark.what.endswith(" became leader"):
                 at_s = (mark.at_ns - truth.zero_ns) / NS
-                assert any(mark.what.startswith(one.node) and abs(one.since - at_s) < 4 for one in truth.leaders)
+                assert any(mark.what.startswith(item.node) and abs(item.since - at_s) < 4 for item in truth.leaders)
 
 
 @pytest.mark.slow
@@ -116,7 +118,7 @@ def test_incident_that_is_over_needs_no_state() -> None:
         == "The process of the leader ended, or its machine went down. The other members elected a new leader."
     )
     assert description.impact.what.startswith("Possibly paused for up to 3.1")
-    assert [one.what for one in description.marks] == [
+    assert [mark.what for mark in description.marks] == [
         "n1 stopped responding",
         "n3 became leader",
         "n1 was back after a restart",
@@ -140,7 +142,7 @@ def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> Non
 def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
     description = describe_incident(incident, state, UTC)
-    assert next(one.at_ns for one in description.marks if one.what.startswith("Split brain")) > truth.zero_ns
+    assert next(mark.at_ns for mark in description.marks if mark.what.startswith("Split brain")) > truth.zero_ns
     assert description.duration == ""
 
 
@@ -153,7 +155,7 @@ def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
 def recorded_descriptions(name: str) -> list[IncidentDescription]:
     """Return the stories as the window shows them in a recording: without what only the last state knows."""
     _truth, incidents, state = lab_incidents(name)
-    return [describe_incident(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
+    return [describe_incident(incident, replace(state, open_incidents=()), UTC, state.now_ns) for incident in incidents]
 
 
 @pytest.mark.slow
@@ -198,17 +200,17 @@ def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None
 
 
 def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
-    shrank = next(one for one in recorded_descriptions("force-new-cluster")[0].marks if "was forced" in one.what)
+    shrank = next(mark for mark in recorded_descriptions("force-new-cluster")[0].marks if "was forced" in mark.what)
     assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
 
 
-def lab_story(name: str) -> IncidentDescription:
+def lab_description(name: str) -> IncidentDescription:
     _truth, (incident,), state = lab_incidents(name)
     return describe_incident(incident, state, UTC)
 
 
 def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
-    description = lab_story("too-many-requests-on-a-busy-machine")
+    description = lab_description("too-many-requests-on-a-busy-machine")
     assert (description.title, len(description.incident.outages)) == ("n1 was overloaded", 1)
     assert "then slow or failing for at least" in description.impact.what
     assert description.incident.writes_text == "Writes were slow or failed."
@@ -219,7 +221,7 @@ def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> N
 
 
 def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
-    description = lab_story("slow-links")
+    description = lab_description("slow-links")
     assert description.marks[0][1:] == ("First seen;", "it may have begun earlier")
     assert description.duration.startswith("for at least")
     assert "between the members" in description.steps[0].what
@@ -227,13 +229,13 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
 
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
-    description = lab_story("single-killed")
+    description = lab_description("single-killed")
     assert description.marks[0][1:] == ("n1 stopped responding", "around this time")
     assert "firewall" not in description.text
 
 
 def test_new_learner_is_called_a_learner() -> None:
-    assert "n4 added as a learner" in lab_story("learner-by-snapshot").why
+    assert "n4 added as a learner" in lab_description("learner-by-snapshot").why
 
 
 @pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
@@ -267,7 +269,7 @@ def test_timeline_of_a_replaced_member_has_each_change() -> None:
 def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
     _truth, (incident,), state = lab_incidents("killed-follower-and-slow-disk")
     stop = next(fault for fault in incident.faults if fault.cause == "stopped")
-    first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
+    first = next(span for span in state.role_spans[stop.node] if span.since_ns > stop.since_ns)
     assert first.reachability is Reachability.UNREACHABLE
 
 

@@ -71,9 +71,9 @@ class Demo:
             self.cluster.catch_up(0.7)
             self._second += 1
 
-    def stories(self) -> list[IncidentDescription]:
+    def descriptions(self) -> list[IncidentDescription]:
         """Return the stories as a recording would have them."""
-        return [describe_incident(one, ClusterState(), UTC, self.state.now_ns) for one in self.incidents.values()]
+        return [describe_incident(item, ClusterState(), UTC, self.state.now_ns) for item in self.incidents.values()]
 
 
 class Case(NamedTuple):
@@ -106,7 +106,7 @@ def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, st
     """Return the demo well after the fault, the member, and when the fault began."""
     demo = Demo(seed)
     demo.run(16)
-    node = next(one for one in demo.state.members if (one == demo.state.health.leader) is is_leader)
+    node = next(member for member in demo.state.members if (member == demo.state.health.leader) is is_leader)
     since_ns = demo.cluster.time_ns()
     demo.cluster.inject(case.begin(node))
     demo.run(FAULT_S)
@@ -120,7 +120,7 @@ def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, st
 def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_leader: bool) -> None:
     case = CASES[name]
     demo, node, since_ns = after_fault(case, is_leader=is_leader)
-    (description,) = demo.stories()
+    (description,) = demo.descriptions()
     incident = description.incident
     check_wording(description)
     assert (incident.cause, incident.nodes, incident.main.detail) == (case.cause, (node,), case.detail)
@@ -134,7 +134,7 @@ def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_l
 
 def test_restarted_member_is_back_when_the_leader_hears_from_it() -> None:
     demo, _node, since_ns = after_fault(CASES["stop"], is_leader=False)
-    assert demo.stories()[0].span_ns[1] - since_ns < (FAULT_S + 3) * NS
+    assert demo.descriptions()[0].span_ns[1] - since_ns < (FAULT_S + 3) * NS
 
 
 def test_calm_demo_has_no_incident() -> None:

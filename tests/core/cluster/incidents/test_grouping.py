@@ -7,59 +7,59 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import report, watched
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, types
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, types
 
 
-def stop(scene: Scene, node: str, leader: str = "node1", term: int = 1) -> None:
-    scene.frame(node, "error", STOPPED)
-    report(scene, leader, term, lost=(node,), reporting=tuple(other for other in THREE if other != node))
+def stop(driver: FoldDriver, node: str, leader: str = "node1", term: int = 1) -> None:
+    driver.frame(node, "error", STOPPED)
+    report(driver, leader, term, lost=(node,), reporting=tuple(other for other in THREE if other != node))
 
 
-def incidents(scene: Scene) -> list[Incident]:
-    return [row.incident for row in incident_rows(scene.events, open_rows(scene.state, scene.now_ns))]
+def incidents(driver: FoldDriver) -> list[Incident]:
+    return [row.incident for row in incident_rows(driver.events, open_rows(driver.state, driver.now_ns))]
 
 
 def test_stopped_member_is_one_incident_until_it_is_back() -> None:
-    scene = watched(*THREE)
-    stopped_ns = scene.now_ns
-    stop(scene, "node3")
-    (begun,) = scene.state.open_incidents
+    driver = watched(*THREE)
+    stopped_ns = driver.now_ns
+    stop(driver, "node3")
+    (begun,) = driver.state.open_incidents
     assert (begun.cause, begun.nodes, begun.severity) == ("stopped", ("node3",), Severity.WARNING)
     assert stopped_ns - STATUS_PERIOD_S * NS <= begun.since_ns <= stopped_ns
     for _report in range(5):
-        report(scene)
-    (ended,) = incidents(scene)
+        report(driver)
+    (ended,) = incidents(driver)
     assert (ended.key, ended.until_ns is None, ended.outage) == (begun.key, False, None)
-    assert not scene.state.open_incidents
+    assert not driver.state.open_incidents
 
 
 def test_incident_is_not_resolved_without_reports() -> None:
-    scene = watched(*THREE)
-    stop(scene, "node3")
+    driver = watched(*THREE)
+    stop(driver, "node3")
     for node in THREE:
-        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.wait(180)
-    assert [incident.node for incident in scene.state.open_incidents] == ["node3"]
-    assert "incident_resolved" not in types(scene.events)
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(180)
+    assert [incident.node for incident in driver.state.open_incidents] == ["node3"]
+    assert "incident_resolved" not in types(driver.events)
 
 
 def test_incident_that_comes_back_soon_continues() -> None:
-    scene = watched(*THREE)
-    stop(scene, "node3")
-    report(scene)
-    report(scene)
-    stop(scene, "node3")
-    (incident,) = incidents(scene)
+    driver = watched(*THREE)
+    stop(driver, "node3")
+    report(driver)
+    report(driver)
+    stop(driver, "node3")
+    (incident,) = incidents(driver)
     assert (len(incident.faults), incident.until_ns) == (2, None)
 
 
 def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
-    scene = watched(*THREE)
-    stop(scene, "node1", "node2", 2)
-    (incident,) = scene.state.open_incidents
+    driver = watched(*THREE)
+    stop(driver, "node1", "node2", 2)
+    (incident,) = driver.state.open_incidents
     assert (incident.cause, incident.main.was_leader, incident.new_leader) == ("stopped", True, "node2")
-    assert scene.state.outages == (incident.outage,)
-    assert len(incidents(scene)) == 1
+    assert driver.state.outages == (incident.outage,)
+    assert len(incidents(driver)) == 1
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Cause, Observation, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_freeze_after_a_restart_is_a_fault_of_its_own(
     state, resolved = ClusterState(), []
     for observation in msgspec.json.decode(data, type=list[Observation]):
         state, events = fold(state, observation)
-        resolved += [one.body for one in events if isinstance(one.body, Incident) and one.body.until_ns is not None]
+        resolved += [item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None]
         assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
     parts = [part for incident in (*resolved, *state.open_incidents) for part in parts_of(incident.faults)]
     assert [(part[0].cause, nodes_of(part)) for part in parts] == [("stopped", killed), ("frozen", frozen)]

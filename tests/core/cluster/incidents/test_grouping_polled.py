@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -> None:
@@ -15,7 +15,7 @@ def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -
     cluster.run(2)
     cluster.change("abc", leader="b", term=3)
     cluster.run(20)
-    assert [one.cause for one in cluster.incidents] == ["certificate", "leader_change"]
+    assert [incident.cause for incident in cluster.incidents] == ["certificate", "leader_change"]
 
 
 def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
@@ -26,7 +26,7 @@ def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
     cluster = ByAlias(size=1)
     cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(8)
-    assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("a",))]
+    assert [(incident.cause, incident.nodes) for incident in cluster.incidents] == [("stopped", ("a",))]
 
 
 def test_incident_names_the_new_leader_after_its_second_fault() -> None:
@@ -57,7 +57,7 @@ def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: i
     for name in "abc":
         cluster.connect(name)
     cluster.run(30)
-    assert ("data_lost" in [one.cause for one in cluster.incidents]) == bool(missing)
+    assert ("data_lost" in [incident.cause for incident in cluster.incidents]) == bool(missing)
 
 
 def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still_name_it() -> None:
@@ -80,7 +80,7 @@ def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago
     cluster.run(60)
     cluster.change("c", sync_ms=300)
     cluster.run(8)
-    assert cluster.story == [("disk_hangs", "c", True), ("slow_disk", "c", False)]
+    assert cluster.findings == [("disk_hangs", "c", True), ("slow_disk", "c", False)]
 
 
 @pytest.mark.slow
@@ -104,7 +104,7 @@ def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: 
     for pending in (15, 12, 9):
         cluster.change("c", pending=pending, failed=failed)
         cluster.run(2)
-    assert [one.nodes for one in cluster.state.health.findings if one.cause == "slow_writes"] == [troubled]
+    assert [finding.nodes for finding in cluster.state.health.findings if finding.cause == "slow_writes"] == [troubled]
     assert (("slow_replication", "") in cluster.found) == (not failed)
 
 
@@ -115,7 +115,7 @@ def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:
         cluster.run(2)
     cluster.change("c", pending=0)
     cluster.run(18)
-    assert [(one.cause, one.until_ns) for one in cluster.incidents] == [("slow_replication", None)]
+    assert [(incident.cause, incident.until_ns) for incident in cluster.incidents] == [("slow_replication", None)]
     cluster.run(30)
     assert not cluster.state.open_incidents
 
@@ -146,7 +146,7 @@ def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() ->
     cluster.change("c", started_s=26)
     cluster.connect("c")
     cluster.run(40)
-    assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("c",))]
+    assert [(incident.cause, incident.nodes) for incident in cluster.incidents] == [("stopped", ("c",))]
 
 
 @pytest.mark.parametrize("calm_s", [0, 10])
@@ -155,6 +155,6 @@ def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int)
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(15)
     (incident,) = cluster.incidents
-    (event,) = (one for one in cluster.events if one.type == "node_unreachable")
+    (event,) = (event for event in cluster.events if event.type == "node_unreachable")
     assert incident.is_begin_seen == bool(calm_s) == (incident.writes_text == "Writes continued.")
     assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)

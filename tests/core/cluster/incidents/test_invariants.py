@@ -21,8 +21,8 @@ from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reac
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.polled import PolledCluster
-from tests.examples import examples
+from tests.support.examples import examples
+from tests.support.polled_cluster import PolledCluster
 
 LOSSES: Final = ("stopped", "frozen", "unreachable", "partitioned")
 CRITICAL: Final = ("no_leader", "data_lost")

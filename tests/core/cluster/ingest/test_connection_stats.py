@@ -15,60 +15,60 @@ from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
-from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live, types
+from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live, types
 
 
 def test_each_message_is_one_event() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     for message_type in ("pong", "custom_metrics", "brand_new"):
-        (event,) = scene.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
+        (event,) = driver.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
         assert (event.type, event.timestamp, event.observer) == (message_type, "2024-01-15T10:30:00Z", "node1")
         assert not event.is_derived
 
 
 def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     for text in ("not json", '{"type":"status","data":5}'):
-        (event,) = scene.text("node1", text)
+        (event,) = driver.text("node1", text)
         assert event.type == "malformed"
         assert isinstance(event.body, Malformed)
         assert event.body.raw == text
-    assert (scene.observer("node1").traffic.malformed, scene.observer("node1").traffic.messages) == (2, 2)
+    assert (driver.observer("node1").traffic.malformed, driver.observer("node1").traffic.messages) == (2, 2)
 
 
 def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
-    scene = three_live()
-    (event,) = scene.frame("node1", "leader_lost", {})
+    driver = three_live()
+    (event,) = driver.frame("node1", "leader_lost", {})
     assert isinstance(event.body, Unknown)
-    assert scene.state.health.leader == "node1"
+    assert driver.state.health.leader == "node1"
 
 
 def test_state_has_the_time_of_the_last_observation() -> None:
-    scene = Scene()
+    driver = FoldDriver()
     clocks_ns = []
     seen: list[Callable[[], object]] = [
-        lambda: scene.phase("node1", Phase.LIVE),
-        lambda: scene.text("node1", PING_FRAME, Kind.SENT),
-        lambda: scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT),
-        lambda: scene.text("node1", "", Kind.SENT),
-        lambda: scene.frame("node1", "pong", None),
-        lambda: scene.rest("node1", RestCall.SNAPSHOT, {"has_snapshot": False}),
-        lambda: scene.text("node1", "{}", Kind.REST, "GET /elsewhere"),
+        lambda: driver.phase("node1", Phase.LIVE),
+        lambda: driver.text("node1", PING_FRAME, Kind.SENT),
+        lambda: driver.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT),
+        lambda: driver.text("node1", "", Kind.SENT),
+        lambda: driver.frame("node1", "pong", None),
+        lambda: driver.rest("node1", RestCall.SNAPSHOT, {"has_snapshot": False}),
+        lambda: driver.text("node1", "{}", Kind.REST, "GET /elsewhere"),
     ]
     for see in seen:
-        scene.now_ns += NS
+        driver.now_ns += NS
         see()
-        clocks_ns.append(scene.state.now_ns - scene.now_ns)
+        clocks_ns.append(driver.state.now_ns - driver.now_ns)
     assert clocks_ns == [0] * 7
 
 
 def test_confirmed_subscriptions_end_with_the_connection() -> None:
-    scene = three_live()
-    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver = three_live()
+    assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
 
 
 def test_ending_a_gap_keeps_the_others() -> None:
@@ -87,188 +87,188 @@ def test_oldest_ended_gap_is_dropped() -> None:
 
 
 def test_pong_gives_round_trip_and_clock_offset() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.text("node1", PING_FRAME, Kind.SENT)
-    scene.now_ns += 4_000_000
-    stamp = format_timestamp(scene.now_ns - 2_000_000 + 7_000_000)
-    scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
-    assert scene.observer("node1").traffic.rtt_ns == 4_000_000
-    assert scene.observer("node1").traffic.clock_offset_ns == 5_000_000  # half of the round trip can explain the rest
-    scene.now_ns += NS  # a pong without a ping
-    scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
-    assert scene.observer("node1").traffic.rtt_ns == 4_000_000
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    driver.now_ns += 4_000_000
+    stamp = format_timestamp(driver.now_ns - 2_000_000 + 7_000_000)
+    driver.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
+    assert driver.observer("node1").traffic.rtt_ns == 4_000_000
+    assert driver.observer("node1").traffic.clock_offset_ns == 5_000_000  # half of the round trip can explain the rest
+    driver.now_ns += NS  # a pong without a ping
+    driver.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
+    assert driver.observer("node1").traffic.rtt_ns == 4_000_000
 
 
 def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.text("node1", PING_FRAME, Kind.SENT)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.live("node1")
-    scene.frame("node1", "pong", None)
-    assert scene.observer("node1").traffic.rtt_ns is None
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.live("node1")
+    driver.frame("node1", "pong", None)
+    assert driver.observer("node1").traffic.rtt_ns is None
 
 
 def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.text("node1", PING_FRAME, Kind.SENT)
-    scene.text("node1", '{"type":"pong","timestamp":"noon"}')
-    assert (scene.observer("node1").traffic.rtt_ns, scene.observer("node1").traffic.clock_offset_ns) == (0, None)
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    driver.text("node1", '{"type":"pong","timestamp":"noon"}')
+    assert (driver.observer("node1").traffic.rtt_ns, driver.observer("node1").traffic.clock_offset_ns) == (0, None)
 
 
 def test_message_rate_covers_the_last_ten_seconds() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.wait(1)
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.wait(1)
     for _ in range(20):
-        scene.frame("node1", "custom_metrics", {})
-        scene.frame("node1", "custom_metrics", {})
-        scene.wait(1)
-        assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0  # from the first second
-    observer = scene.observer("node1")
+        driver.frame("node1", "custom_metrics", {})
+        driver.frame("node1", "custom_metrics", {})
+        driver.wait(1)
+        assert driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0  # from the first second
+    observer = driver.observer("node1")
     assert observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0
     assert observer.traffic.topics[Topic.STATUS].rate_hz == 0.0
-    scene.wait(5)
-    assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 1.0
-    scene.wait(6)
-    observer = scene.observer("node1")
+    driver.wait(5)
+    assert driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 1.0
+    driver.wait(6)
+    observer = driver.observer("node1")
     assert observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0
-    scene.wait(1)
-    assert scene.observer("node1") is observer
-    scene.wait(100)
-    scene.frame("node1", "custom_metrics", {})
-    scene.wait(1)
-    assert scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0.1
+    driver.wait(1)
+    assert driver.observer("node1") is observer
+    driver.wait(100)
+    driver.frame("node1", "custom_metrics", {})
+    driver.wait(1)
+    assert driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 0.1
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
-    scene = Scene()
-    scene.live("node1")
-    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
-    scene.status("node1")
-    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
-    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
-    off = scene.observer("node1").traffic.topics[Topic.STATUS]
-    assert (off.requested, off.is_confirmed, off.requested_ns) == (False, False, scene.now_ns)
-    scene.wait(9)
-    scene.status("node1")
-    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
-    scene.wait(9)
-    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
-    scene.wait(1)
-    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver = FoldDriver()
+    driver.live("node1")
+    assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver.status("node1")
+    assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
+    off = driver.observer("node1").traffic.topics[Topic.STATUS]
+    assert (off.requested, off.is_confirmed, off.requested_ns) == (False, False, driver.now_ns)
+    driver.wait(9)
+    driver.status("node1")
+    assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver.wait(9)
+    assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
+    driver.wait(1)
+    assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
 
 
 def test_unchanged_subscription_keeps_topics_confirmed() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.status("node1")
-    before = scene.observer("node1").traffic.topics[Topic.STATUS]
-    scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
-    assert scene.observer("node1").traffic.topics[Topic.STATUS] is before
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.status("node1")
+    before = driver.observer("node1").traffic.topics[Topic.STATUS]
+    driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    assert driver.observer("node1").traffic.topics[Topic.STATUS] is before
 
 
 def test_unsubscribe_turns_all_topics_off() -> None:
-    scene = three_live()
-    scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
-    assert {gap.topic for gap in scene.state.off_spans} == set(Topic)
-    assert not any(topic.requested for topic in scene.observer("node1").traffic.topics.values())
+    driver = three_live()
+    driver.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
+    assert {gap.topic for gap in driver.state.off_spans} == set(Topic)
+    assert not any(topic.requested for topic in driver.observer("node1").traffic.topics.values())
 
 
 def test_disconnecting_begins_a_gap() -> None:
-    scene = three_live()
-    scene.phase("node1", Phase.CLOSED, Cause.ASKED)
-    (gap,) = scene.state.gaps
-    assert (gap.observer, gap.cause, gap.since_ns, gap.until_ns) == ("node1", "disconnected", scene.now_ns, None)
+    driver = three_live()
+    driver.phase("node1", Phase.CLOSED, Cause.ASKED)
+    (gap,) = driver.state.gaps
+    assert (gap.observer, gap.cause, gap.since_ns, gap.until_ns) == ("node1", "disconnected", driver.now_ns, None)
 
 
 def test_topics_turned_on_together_each_end_their_gap() -> None:
-    scene = three_live()
-    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}), Kind.SENT)
-    scene.wait(1)
-    events = scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    driver = three_live()
+    driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}), Kind.SENT)
+    driver.wait(1)
+    events = driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
     ended = [event.body.topic for event in events if isinstance(event.body, Gap)]
     assert ended == [Topic.LATENCY, Topic.UPTIME]
 
 
 def test_missing_message_is_a_gap_of_unknown_size() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
-    scene.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=5)
-    since_ns = scene.now_ns
-    scene.wait(1)
-    message, gap = scene.frame("node1", "custom_metrics", {}, boot="a", seq=20, prev=14)
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=5)
+    since_ns = driver.now_ns
+    driver.wait(1)
+    message, gap = driver.frame("node1", "custom_metrics", {}, boot="a", seq=20, prev=14)
     assert message.type == "custom_metrics"
-    assert gap.body == Gap("node1", "lost", since_ns, scene.now_ns)
+    assert gap.body == Gap("node1", "lost", since_ns, driver.now_ns)
     assert (gap.is_derived, gap.timestamp) == (True, "")
-    assert scene.state.gaps == (gap.body,)
-    assert scene.observer("node1").traffic.lost == 1
+    assert driver.state.gaps == (gap.body,)
+    assert driver.observer("node1").traffic.lost == 1
 
 
 @pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
 def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
-    scene.text("node1", sent, Kind.SENT)
-    scene.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
-    assert scene.observer("node1").traffic.lost == 1
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    driver.text("node1", sent, Kind.SENT)
+    driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
+    assert driver.observer("node1").traffic.lost == 1
 
 
 def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
-    scene.frame("node1", "custom_metrics", {}, boot="b", seq=2, prev=1)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.live("node1")
-    scene.frame("node1", "custom_metrics", {}, boot="b", seq=90, prev=80)
-    assert scene.observer("node1").traffic.lost == 0
-    assert [gap.cause for gap in scene.state.gaps] == ["disconnected"]
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    driver.frame("node1", "custom_metrics", {}, boot="b", seq=2, prev=1)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.live("node1")
+    driver.frame("node1", "custom_metrics", {}, boot="b", seq=90, prev=80)
+    assert driver.observer("node1").traffic.lost == 0
+    assert [gap.cause for gap in driver.state.gaps] == ["disconnected"]
 
 
 def test_lost_connection_is_a_gap_and_an_event_when_it_ends() -> None:
-    scene = three_live()
-    scene.wait(1)
-    (lost,) = scene.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver = three_live()
+    driver.wait(1)
+    (lost,) = driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
     assert lost.type == "connection_lost"
     assert lost.body == ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "", 1, None)
-    since_ns = scene.now_ns
-    assert scene.state.gaps == (Gap("node2", "disconnected", since_ns),)
-    assert scene.node("node2").is_stale
-    scene.wait(4)
-    events = scene.live("node2")
+    since_ns = driver.now_ns
+    assert driver.state.gaps == (Gap("node2", "disconnected", since_ns),)
+    assert driver.node("node2").is_stale
+    driver.wait(4)
+    events = driver.live("node2")
     assert types(events) == ["connection", "connection", "gap"]
-    assert scene.state.gaps == (Gap("node2", "disconnected", since_ns, scene.now_ns),)
+    assert driver.state.gaps == (Gap("node2", "disconnected", since_ns, driver.now_ns),)
 
 
 def test_gap_after_a_timeout_begins_with_the_last_message() -> None:
-    scene = three_live()
-    last_ns = scene.now_ns
-    scene.wait(30)
-    scene.phase("node2", Phase.BACKOFF, Cause.SILENT)
-    assert scene.state.gaps[-1].since_ns == last_ns
+    driver = three_live()
+    last_ns = driver.now_ns
+    driver.wait(30)
+    driver.phase("node2", Phase.BACKOFF, Cause.SILENT)
+    assert driver.state.gaps[-1].since_ns == last_ns
 
 
 def test_first_connection_is_not_a_gap() -> None:
-    scene = Scene()
-    scene.phase("node1", Phase.BACKOFF, Cause.REFUSED)
-    scene.live("node1")
-    assert scene.state.gaps == ()
+    driver = FoldDriver()
+    driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    driver.live("node1")
+    assert driver.state.gaps == ()
 
 
 def test_connection_state_keeps_its_login_path() -> None:
-    scene = Scene()
+    driver = FoldDriver()
     first = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 3, 7 * NS, 8 * NS, "/login")
     again = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 4, 9 * NS)
-    since_ns = scene.now_ns
+    since_ns = driver.now_ns
     for change in (first, again):
-        (event,) = scene.see(connection_observation("node1", 1, scene.now_ns, change))
+        (event,) = driver.see(connection_observation("node1", 1, driver.now_ns, change))
         assert event.body == ConnectionEvent(change.phase, change.cause, "no", change.attempt, change.retry_at_ns)
-        reported = scene.observer("node1")
+        reported = driver.observer("node1")
         assert (
             reported.connection.phase,
             reported.connection.cause,
@@ -285,76 +285,76 @@ def test_connection_state_keeps_its_login_path() -> None:
             change.token_expires_at_ns,
         )
         assert (reported.connection.login_path, reported.connection.since_ns) == ("/login", since_ns)
-        scene.now_ns += NS
+        driver.now_ns += NS
 
 
 def test_connection_belongs_to_the_node_in_its_name_until_the_first_status() -> None:
-    scene = Scene()
-    reported = [scene.live("node1")[0]]
-    scene.status("node1", "Leader")
-    reported += [scene.live(observer)[0] for observer in ("node3", "gateway")]
+    driver = FoldDriver()
+    reported = [driver.live("node1")[0]]
+    driver.status("node1", "Leader")
+    reported += [driver.live(observer)[0] for observer in ("node3", "gateway")]
     assert [(event.node, event.timestamp) for event in reported] == [("", ""), ("node3", ""), ("", "")]
 
 
 def test_connection_after_polling_makes_nothing_stale() -> None:
-    scene = Scene()
-    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
-    scene.phase("node1", Phase.LIVE)
-    assert not scene.node("node1").is_stale
+    driver = FoldDriver()
+    driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    driver.phase("node1", Phase.LIVE)
+    assert not driver.node("node1").is_stale
 
 
 def test_connection_events_only_for_changes() -> None:
-    scene = Scene()
-    assert types(scene.phase("node1", Phase.CONNECTING)) == ["connection"]
-    assert scene.phase("node1", Phase.CONNECTING) == ()
-    assert types(scene.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection"]
-    assert types(scene.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)) == ["connection_rejected"]
+    driver = FoldDriver()
+    assert types(driver.phase("node1", Phase.CONNECTING)) == ["connection"]
+    assert driver.phase("node1", Phase.CONNECTING) == ()
+    assert types(driver.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection"]
+    assert types(driver.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)) == ["connection_rejected"]
 
 
 def test_two_missing_statuses_are_a_status_timeout() -> None:
-    scene = three_live()
-    scene.wait(5)
-    scene.beat()
-    since_ns = scene.now_ns
-    assert scene.wait(11) == ()
+    driver = three_live()
+    driver.wait(5)
+    driver.beat()
+    since_ns = driver.now_ns
+    assert driver.wait(11) == ()
     for node in ("node1", "node3"):
-        scene.status(node, "Leader" if node == "node1" else "Follower")
-    (silent,) = scene.wait(1)
+        driver.status(node, "Leader" if node == "node1" else "Follower")
+    (silent,) = driver.wait(1)
     assert (silent.type, silent.node, silent.timestamp) == ("status_timeout", "node2", "")
     assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
     assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
-    assert scene.observer("node2").freshness.is_stale
-    assert scene.node("node2").is_stale
-    assert not scene.node("node1").is_stale
-    assert scene.wait(5) == ()
-    (_, received) = scene.status("node2")
+    assert driver.observer("node2").freshness.is_stale
+    assert driver.node("node2").is_stale
+    assert not driver.node("node1").is_stale
+    assert driver.wait(5) == ()
+    (_, received) = driver.status("node2")
     assert (received.type, received.after_ns) == ("status_resumed", since_ns)
     assert received.body == NodeReach("node2", "a status arrived", since_ns)
-    assert not scene.node("node2").is_stale
+    assert not driver.node("node2").is_stale
 
 
 def test_no_status_timeout_without_a_subscription() -> None:
-    scene = three_live()
+    driver = three_live()
     for node in ("node1", "node2", "node3"):
-        scene.text(node, subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
-    assert scene.wait(20) == ()
-    assert scene.observer("node2").freshness.is_stale
+        driver.text(node, subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
+    assert driver.wait(20) == ()
+    assert driver.observer("node2").freshness.is_stale
 
 
 def test_token_refresh_is_not_an_event() -> None:
-    scene = three_live()
+    driver = three_live()
     text = '{"phase":"live","token_expires_at_ns":5}'
-    assert scene.text("node1", text, Kind.CONNECTION) == ()
-    assert scene.observer("node1").connection.token_expires_at_ns == 5
+    assert driver.text("node1", text, Kind.CONNECTION) == ()
+    assert driver.observer("node1").connection.token_expires_at_ns == 5
 
 
 def test_invalid_connection_change_is_ignored() -> None:
-    scene = three_live()
-    before = scene.state
+    driver = three_live()
+    before = driver.state
     for kind in (Kind.CONNECTION, Kind.SENT, Kind.REST):
-        scene.now_ns += NS
-        assert scene.text("node1", "{", kind, "GET /nowhere") == ()
-        assert scene.state.now_ns == scene.now_ns
-    assert scene.observer("node1").report is before.observers["node1"].report
-    assert scene.observer("node1").connection.phase is Phase.LIVE
+        driver.now_ns += NS
+        assert driver.text("node1", "{", kind, "GET /nowhere") == ()
+        assert driver.state.now_ns == driver.now_ns
+    assert driver.observer("node1").report is before.observers["node1"].report
+    assert driver.observer("node1").connection.phase is Phase.LIVE

@@ -14,7 +14,7 @@ from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
-from tests.core.cluster.scene import THREE, Scene, real_data
+from tests.support.fold_driver import THREE, FoldDriver, real_data
 
 METRICS = ("custom_metrics", {"load": {"type": "gauge", "value": 1.0, "help": ""}})
 
@@ -23,207 +23,207 @@ def types(events: tuple[Event, ...]) -> list[str]:
     return [event.type for event in events]
 
 
-def send(scene: Scene, seq: int, prev: int, boot: str = "a", observer: str = "node1") -> tuple[Event, ...]:
+def send(driver: FoldDriver, seq: int, prev: int, boot: str = "a", observer: str = "node1") -> tuple[Event, ...]:
     """Receive a message with our gateway's sequence numbers."""
-    return scene.frame(observer, *METRICS, boot=boot, seq=seq, prev=prev)
+    return driver.frame(observer, *METRICS, boot=boot, seq=seq, prev=prev)
 
 
-def lost_after(scene: Scene, seq: int, observer: str = "node1") -> int:
+def lost_after(driver: FoldDriver, seq: int, observer: str = "node1") -> int:
     """Receive messages up to `seq`, then disconnect for four seconds. Return when the gap began."""
-    scene.live(observer)
-    send(scene, seq, 0, observer=observer)
-    scene.wait(1)
-    scene.phase(observer, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    since_ns = scene.now_ns
-    scene.wait(4)
+    driver.live(observer)
+    send(driver, seq, 0, observer=observer)
+    driver.wait(1)
+    driver.phase(observer, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    since_ns = driver.now_ns
+    driver.wait(4)
     return since_ns
 
 
-def numbered_status(scene: Scene, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
+def numbered_status(driver: FoldDriver, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
     """Receive a status with our gateway's sequence numbers."""
     data = {"node_id": observer, "state": "Follower", "commit_index": 9, "leader": "node1", "term": 1} | reported
     peers = [member for member in reported.get("members", THREE) if member != observer]
-    return scene.frame(observer, "status", data | {"peers": peers}, boot="a", seq=seq, prev=prev)
+    return driver.frame(observer, "status", data | {"peers": peers}, boot="a", seq=seq, prev=prev)
 
 
 def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    assert types(scene.live("node1")) == ["connection", "connection"]
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns),)
-    message, gap = send(scene, 6, 5)
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    assert types(driver.live("node1")) == ["connection", "connection"]
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns),)
+    message, gap = send(driver, 6, 5)
     assert (message.type, gap.type) == ("custom_metrics", "gap")
-    assert gap.body == Gap("node1", "disconnected", since_ns, scene.now_ns, lost=0)
+    assert gap.body == Gap("node1", "disconnected", since_ns, driver.now_ns, lost=0)
     assert summary(gap) == "no connection for 4.0\xa0s, no messages missed"
-    assert scene.state.gaps == (gap.body,)
-    assert types(send(scene, 7, 6)) == ["custom_metrics"]
-    assert scene.observer("node1").traffic.lost == 0
+    assert driver.state.gaps == (gap.body,)
+    assert types(send(driver, 7, 6)) == ["custom_metrics"]
+    assert driver.observer("node1").traffic.lost == 0
 
 
 @pytest.mark.parametrize(("boot", "seq", "prev"), [("a", 90, 0), ("a", 90, 4), ("a", 90, 6), ("b", 6, 5), ("b", 1, 0)])
 def test_connection_without_resume_leaves_the_gap_size_unknown(boot: str, seq: int, prev: int) -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    scene.live("node1")
-    assert types(send(scene, seq, prev, boot)) == ["custom_metrics", "gap"]
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns, scene.now_ns),)
-    assert scene.observer("node1").traffic.lost == 0
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    driver.live("node1")
+    assert types(send(driver, seq, prev, boot)) == ["custom_metrics", "gap"]
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns, driver.now_ns),)
+    assert driver.observer("node1").traffic.lost == 0
 
 
 def test_gap_ends_without_a_count_if_a_go_gateway_replaces_ours() -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    scene.live("node1")
-    assert types(scene.frame("node1", *METRICS)) == ["custom_metrics", "gap"]
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns, scene.now_ns),)
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    driver.live("node1")
+    assert types(driver.frame("node1", *METRICS)) == ["custom_metrics", "gap"]
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns, driver.now_ns),)
 
 
 def test_gap_continues_over_connections_without_messages() -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    scene.phase("node1", Phase.SYNCING)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 2)
-    scene.live("node1")
-    scene.phase("node1", Phase.CLOSED, Cause.ASKED)
-    scene.wait(2)
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns),)
-    scene.live("node1")
-    assert types(send(scene, 6, 5)) == ["custom_metrics", "gap"]
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns, scene.now_ns, lost=0),)
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    driver.phase("node1", Phase.SYNCING)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 2)
+    driver.live("node1")
+    driver.phase("node1", Phase.CLOSED, Cause.ASKED)
+    driver.wait(2)
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns),)
+    driver.live("node1")
+    assert types(send(driver, 6, 5)) == ["custom_metrics", "gap"]
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns, driver.now_ns, lost=0),)
 
 
 def test_polling_ends_the_gap() -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    assert types(scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)) == ["connection", "gap"]
-    blocked = Gap("node1", "disconnected", since_ns, scene.now_ns)
-    assert list(scene.state.gaps) == [blocked]
-    scene.wait(1)
-    scene.live("node1")
-    assert types(send(scene, 6, 5)) == ["custom_metrics", "gap"]
-    opening = Gap("node1", "disconnected", scene.now_ns, scene.now_ns, lost=0)
-    assert list(scene.state.gaps) == [blocked, opening]
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    assert types(driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)) == ["connection", "gap"]
+    blocked = Gap("node1", "disconnected", since_ns, driver.now_ns)
+    assert list(driver.state.gaps) == [blocked]
+    driver.wait(1)
+    driver.live("node1")
+    assert types(send(driver, 6, 5)) == ["custom_metrics", "gap"]
+    opening = Gap("node1", "disconnected", driver.now_ns, driver.now_ns, lost=0)
+    assert list(driver.state.gaps) == [blocked, opening]
 
 
 def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
-    scene = Scene()
-    scene.live("node1")
-    numbered_status(scene, "node1", 5, 0)
+    driver = FoldDriver()
+    driver.live("node1")
+    numbered_status(driver, "node1", 5, 0)
     for seq in (6, 7):
-        scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-        scene.live("node1")
-        numbered_status(scene, "node1", seq, seq - 1)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 50, THREE))
-    assert (scene.state.health.leader, scene.state.term, scene.commit_index) == ("node1", 3, 50)
+        driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+        driver.live("node1")
+        numbered_status(driver, "node1", seq, seq - 1)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 50, THREE))
+    assert (driver.state.health.leader, driver.state.term, driver.commit_index) == ("node1", 3, 50)
 
 
 def test_view_after_catching_up_is_updated_with_the_pong() -> None:
-    scene = Scene()
-    scene.live("node1")
-    numbered_status(scene, "node1", 5, 0)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    scene.live("node1")
-    scene.text("node1", PING_FRAME, Kind.SENT)
-    numbered_status(scene, "node1", 6, 5, state="Leader", term=4)
-    assert scene.state.health.term != 4
-    events = scene.frame("node1", "pong", None, boot="a", seq=7, prev=6)
+    driver = FoldDriver()
+    driver.live("node1")
+    numbered_status(driver, "node1", 5, 0)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    numbered_status(driver, "node1", 6, 5, state="Leader", term=4)
+    assert driver.state.health.term != 4
+    events = driver.frame("node1", "pong", None, boot="a", seq=7, prev=6)
     assert types(events) == ["pong", "leader_change"]
-    assert (scene.state.health.leader, scene.state.term) == ("node1", 4)
+    assert (driver.state.health.leader, driver.state.term) == ("node1", 4)
 
 
 def test_checkpoint_before_the_first_message_is_restored() -> None:
-    scene = Scene()
-    since_ns = lost_after(scene, 5)
-    scene.live("node1")
-    scene.state = restore(store(scene.state))
-    send(scene, 6, 5)
-    assert scene.state.gaps == (Gap("node1", "disconnected", since_ns, scene.now_ns, lost=0),)
+    driver = FoldDriver()
+    since_ns = lost_after(driver, 5)
+    driver.live("node1")
+    driver.state = restore(store(driver.state))
+    send(driver, 6, 5)
+    assert driver.state.gaps == (Gap("node1", "disconnected", since_ns, driver.now_ns, lost=0),)
 
 
 def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
-    scene.frame("node1", "pong", None, boot="a", seq=5, prev=0)
-    off_ns = scene.now_ns
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    scene.wait(3)
-    scene.live("node1")
-    send(scene, 6, 5)
-    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
-    topic = scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS]
+    driver = FoldDriver()
+    driver.live("node1")
+    driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
+    driver.frame("node1", "pong", None, boot="a", seq=5, prev=0)
+    off_ns = driver.now_ns
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(3)
+    driver.live("node1")
+    send(driver, 6, 5)
+    driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
+    topic = driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS]
     assert (topic.requested, topic.is_confirmed, topic.count) == (False, False, 1)
-    assert scene.state.off_spans == (Gap("", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS),)
-    assert scene.state.gaps[0].lost == 0
+    assert driver.state.off_spans == (Gap("", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS),)
+    assert driver.state.gaps[0].lost == 0
 
 
 def test_dropped_messages_are_a_gap_with_their_number() -> None:
-    scene = Scene()
-    scene.live("node1")
-    send(scene, 5, 0)
-    since_ns = scene.now_ns
-    scene.wait(2)
+    driver = FoldDriver()
+    driver.live("node1")
+    send(driver, 5, 0)
+    since_ns = driver.now_ns
+    driver.wait(2)
     reported = {"error": "17 messages were lost: you read too slowly", "lost": 17}
     # Its `prev` is the last dropped message, so the sequence numbers show the gap as well.
-    error, gap = scene.frame("node1", "error", reported, boot="a", seq=30, prev=28)
+    error, gap = driver.frame("node1", "error", reported, boot="a", seq=30, prev=28)
     assert error.type == "error"
-    assert gap.body == Gap("node1", "lost", since_ns, scene.now_ns, lost=17)
-    assert scene.observer("node1").traffic.lost == 1
-    assert types(send(scene, 31, 30)) == ["custom_metrics"]
+    assert gap.body == Gap("node1", "lost", since_ns, driver.now_ns, lost=17)
+    assert driver.observer("node1").traffic.lost == 1
+    assert types(send(driver, 31, 30)) == ["custom_metrics"]
 
 
 def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
-    scene = Scene()
-    scene.live("node1")
-    send(scene, 5, 0)
-    _, gap = scene.frame("node1", "error", {"error": "x", "lost": 1}, boot="a", seq=7, prev=5)
+    driver = FoldDriver()
+    driver.live("node1")
+    send(driver, 5, 0)
+    _, gap = driver.frame("node1", "error", {"error": "x", "lost": 1}, boot="a", seq=7, prev=5)
     assert isinstance(gap.body, Gap)
     assert gap.body.lost == 1
 
 
 @pytest.mark.parametrize("lost", [None, 0, -1, "17", True, 1.5, []])
 def test_error_without_a_lost_count_is_no_gap(lost: Any) -> None:
-    scene = Scene()
-    scene.live("node1")
-    send(scene, 5, 0)
-    assert types(scene.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=7, prev=5)) == ["error"]
+    driver = FoldDriver()
+    driver.live("node1")
+    send(driver, 5, 0)
+    assert types(driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=7, prev=5)) == ["error"]
 
 
 @pytest.mark.parametrize("lost", [None, 0, -1])
 def test_gap_before_an_error_without_a_count_has_unknown_size(lost: int | None) -> None:
-    scene = Scene()
-    scene.live("node1")
-    send(scene, 5, 0)
-    _, gap = scene.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=9, prev=7)
-    assert gap.body == Gap("node1", "lost", scene.now_ns, scene.now_ns)
+    driver = FoldDriver()
+    driver.live("node1")
+    send(driver, 5, 0)
+    _, gap = driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=9, prev=7)
+    assert gap.body == Gap("node1", "lost", driver.now_ns, driver.now_ns)
 
 
 def test_lost_count_without_sequence_numbers_is_ignored() -> None:
-    scene = Scene()
-    scene.live("node1")
-    assert types(scene.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
+    driver = FoldDriver()
+    driver.live("node1")
+    assert types(driver.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
 
 
 def test_replayed_status_is_no_evidence_for_the_present() -> None:
-    scene = Scene()
-    scene.live("node1", "node2")
-    numbered_status(scene, "node1", 5, 0)
-    numbered_status(scene, "node2", 5, 0)
-    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    scene.wait(3)
-    numbered_status(scene, "node2", 9, 5, term=2, members=("node1", "node2"))
-    scene.wait(3)
-    scene.live("node1")
-    scene.text("node1", PING_FRAME, Kind.SENT)
-    numbered_status(scene, "node1", 8, 5)
-    assert scene.observer("node1").connection.is_catching_up
-    assert "node1" not in Evidence(scene.state).valid
-    numbered_status(scene, "node1", 12, 8)
-    scene.frame("node1", "pong", None, boot="a", seq=13, prev=12)
-    assert not scene.observer("node1").connection.is_catching_up
-    assert "node1" in Evidence(scene.state).valid
+    driver = FoldDriver()
+    driver.live("node1", "node2")
+    numbered_status(driver, "node1", 5, 0)
+    numbered_status(driver, "node2", 5, 0)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(3)
+    numbered_status(driver, "node2", 9, 5, term=2, members=("node1", "node2"))
+    driver.wait(3)
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    numbered_status(driver, "node1", 8, 5)
+    assert driver.observer("node1").connection.is_catching_up
+    assert "node1" not in Evidence(driver.state).valid
+    numbered_status(driver, "node1", 12, 8)
+    driver.frame("node1", "pong", None, boot="a", seq=13, prev=12)
+    assert not driver.observer("node1").connection.is_catching_up
+    assert "node1" in Evidence(driver.state).valid
 
 
 steps = st.lists(
@@ -241,19 +241,19 @@ steps = st.lists(
 
 @given(steps)
 def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     boot, seq = 0, 1
     expected: list[tuple[str, int | None]] = []
-    send(scene, seq, 0, "0")
+    send(driver, seq, 0, "0")
     for what, number in todo:
-        scene.wait(1)
+        driver.wait(1)
         if what in {"resumes", "begins again", "restarts"}:
-            scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+            driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
             for _ in range(number):
-                scene.phase("node1", Phase.SYNCING)
-                scene.phase("node1", Phase.BACKOFF, Cause.REFUSED, 2)
-            scene.live("node1")
+                driver.phase("node1", Phase.SYNCING)
+                driver.phase("node1", Phase.BACKOFF, Cause.REFUSED, 2)
+            driver.live("node1")
         prev = seq
         match what:
             case "leaves out":
@@ -272,43 +272,43 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
                 expected.append(("disconnected", None))
         seq = max(seq, prev) + number + 1
         if what == "says so":
-            scene.frame("node1", "error", {"error": "lost", "lost": number}, boot=str(boot), seq=seq, prev=prev)
+            driver.frame("node1", "error", {"error": "lost", "lost": number}, boot=str(boot), seq=seq, prev=prev)
         else:
-            send(scene, seq, prev, str(boot))
-    assert [(gap.cause, gap.lost) for gap in scene.state.gaps] == expected
-    assert [event.body for event in scene.events if event.type == "gap"] == list(scene.state.gaps)
-    assert all(gap.until_ns is not None and gap.until_ns >= gap.since_ns for gap in scene.state.gaps)
+            send(driver, seq, prev, str(boot))
+    assert [(gap.cause, gap.lost) for gap in driver.state.gaps] == expected
+    assert [event.body for event in driver.events if event.type == "gap"] == list(driver.state.gaps)
+    assert all(gap.until_ns is not None and gap.until_ns >= gap.since_ns for gap in driver.state.gaps)
 
 
 def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
-    scene = Scene()
-    scene.live("node1")
+    driver = FoldDriver()
+    driver.live("node1")
     text = json.dumps({"type": "error", "data": {"error": "x", "lost": 3}})
-    (event,) = scene.text("node1", text)
+    (event,) = driver.text("node1", text)
     assert json.loads(event.observation.text)["data"]["lost"] == 3
     assert summary(event) == "x"
 
 
 def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
-    scene = Scene()
-    scene.live(*THREE)
+    driver = FoldDriver()
+    driver.live(*THREE)
     for seq, node in enumerate(THREE, 1):
-        numbered_status(scene, node, seq, 0, state="Leader" if node == "node1" else "Follower")
-    scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    scene.wait(10)
+        numbered_status(driver, node, seq, 0, state="Leader" if node == "node1" else "Follower")
+    driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(10)
     # Meanwhile node3 is elected, as the other nodes report.
     for seq, node in enumerate(("node1", "node2"), 30):
-        numbered_status(scene, node, seq, seq - 29, term=2, leader="node3")
-    assert scene.state.health.leader == "node3"
-    scene.wait(1)
-    scene.live("node3")
-    scene.text("node3", PING_FRAME, Kind.SENT)
+        numbered_status(driver, node, seq, seq - 29, term=2, leader="node3")
+    assert driver.state.health.leader == "node3"
+    driver.wait(1)
+    driver.live("node3")
+    driver.text("node3", PING_FRAME, Kind.SENT)
     elected = {"old_state": "Candidate", "new_state": "Leader", "term": 2}
     events = (
-        *numbered_status(scene, "node3", 10, 3),
-        *scene.frame("node3", "state_change", elected, boot="a", seq=20, prev=10),
-        *numbered_status(scene, "node3", 40, 20, state="Leader", term=2, leader="node3"),
-        *scene.frame("node3", "pong", None, boot="a", seq=41, prev=40),
+        *numbered_status(driver, "node3", 10, 3),
+        *driver.frame("node3", "state_change", elected, boot="a", seq=20, prev=10),
+        *numbered_status(driver, "node3", 40, 20, state="Leader", term=2, leader="node3"),
+        *driver.frame("node3", "pong", None, boot="a", seq=41, prev=40),
     )
     assert types(events) == ["status", "gap", "state_change", "status", "pong"]
-    assert [span.leader for span in scene.state.leaderships] == ["node1", "node3"]
+    assert [span.leader for span in driver.state.leaderships] == ["node1", "node3"]

@@ -8,23 +8,23 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.messages import CustomMetrics, Metric, PeerChange, Snapshot, StateChange
 from helios_desktop.core.sources.helios.rest import RestCall
-from tests.core.cluster.scene import NS, THREE, Scene, keep, three_live, types
+from tests.support.fold_driver import NS, THREE, FoldDriver, keep, three_live, types
 
 COUNTER = {"type": "counter", "help": "", "value": 1}
 UNREADABLE: dict[str, object] = {"type": 7}
 
 
-def real() -> Scene:
-    scene = Scene()
-    scene.live(*THREE)
-    scene.real_status("node1", "Leader", 5)
-    scene.real_status("node2", term=5)
-    scene.wait(5)
-    return scene
+def real() -> FoldDriver:
+    driver = FoldDriver()
+    driver.live(*THREE)
+    driver.real_status("node1", "Leader", 5)
+    driver.real_status("node2", term=5)
+    driver.wait(5)
+    return driver
 
 
-def of_type(scene: Scene, event_type: str) -> list[Event]:
-    return [event for event in scene.events if event.type == event_type]
+def of_type(driver: FoldDriver, event_type: str) -> list[Event]:
+    return [event for event in driver.events if event.type == event_type]
 
 
 def table(**metrics: dict[str, object]) -> dict[str, object]:
@@ -32,11 +32,11 @@ def table(**metrics: dict[str, object]) -> dict[str, object]:
 
 
 def test_push_after_the_status_completes_the_inferred_change() -> None:
-    scene = real()
-    (_status, derived, *_rest) = scene.real_status("node2", "Candidate", 6)
+    driver = real()
+    (_status, derived, *_rest) = driver.real_status("node2", "Candidate", 6)
     assert (derived.type, derived.is_derived) == ("state_change", True)
-    scene.wait(1)
-    (completed,) = scene.frame(
+    driver.wait(1)
+    (completed,) = driver.frame(
         "node2",
         "state_change",
         {"old_state": "", "new_state": "Candidate", "term": 0},
@@ -47,40 +47,40 @@ def test_push_after_the_status_completes_the_inferred_change() -> None:
     assert (completed.is_derived, completed.is_pushed, completed.timestamp) == (False, True, "2026-11-23T08:00:00.5Z")
     assert (completed.at_ns, completed.after_ns) == (derived.at_ns, derived.at_ns - 5 * NS)
     assert len(completed.evidence) == 3
-    assert of_type(scene, "state_change") == [completed]
+    assert of_type(driver, "state_change") == [completed]
     record = event_record(completed)
     assert "derived" not in record
     assert record["data"] == {"node_id": "node2", "old_state": "Follower", "new_state": "Candidate", "term": 6}
-    assert types(scene.real_status("node2", "Candidate", 6)) == []  # nothing is missing
+    assert types(driver.real_status("node2", "Candidate", 6)) == []  # nothing is missing
 
 
 def test_status_after_a_push_fills_in_the_term() -> None:
-    scene = real()
-    (pushed,) = scene.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})[:1]
+    driver = real()
+    (pushed,) = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})[:1]
     assert pushed.body == StateChange("Follower", "Leader", 0)  # the old role is known, the new term is not
-    scene.wait(2)
-    scene.real_status("node2", "Leader", 6)
-    (reported,) = of_type(scene, "state_change")
+    driver.wait(2)
+    driver.real_status("node2", "Leader", 6)
+    (reported,) = of_type(driver, "state_change")
     assert reported.completes is pushed
     assert reported.body == StateChange("Follower", "Leader", 6)
     assert (reported.is_derived, reported.observation) == (False, pushed.observation)
-    assert reported.evidence == (scene.observations[-1],)
+    assert reported.evidence == (driver.observations[-1],)
 
 
 def test_inferred_change_has_the_interval_between_two_status_messages() -> None:
-    scene = real()
-    before_ns = scene.now_ns - 5 * NS
-    (_status, derived, *_rest) = scene.real_status("node2", "Leader", 6)
-    assert [reported.received_ns for reported in derived.evidence] == [before_ns, scene.now_ns]
+    driver = real()
+    before_ns = driver.now_ns - 5 * NS
+    (_status, derived, *_rest) = driver.real_status("node2", "Leader", 6)
+    assert [reported.received_ns for reported in derived.evidence] == [before_ns, driver.now_ns]
     record = event_record(derived)
     assert record["derived"] is True
     assert record["interval"] == {"after": "2027-01-15T08:00:00.000000000Z", "until": "2027-01-15T08:00:05.000000000Z"}
 
 
 def test_inferred_election_events_have_evidence_and_interval() -> None:
-    scene = real()
-    scene.real_status("node2", "Leader", 6)
-    derived = [event for event in scene.events if event.is_derived and event.at_ns == scene.now_ns]
+    driver = real()
+    driver.real_status("node2", "Leader", 6)
+    derived = [event for event in driver.events if event.is_derived and event.at_ns == driver.now_ns]
     assert [event.type for event in derived] == ["state_change", "term_change", "leader_change"]
     for event in derived:
         assert event.evidence[-1] is event.observation
@@ -88,108 +88,108 @@ def test_inferred_election_events_have_evidence_and_interval() -> None:
 
 
 def test_two_pushes_from_one_node_are_two_events() -> None:
-    scene = real()
+    driver = real()
     for new in ("Candidate", "Leader", "Candidate"):
-        scene.frame("node2", "state_change", {"old_state": "x", "new_state": new, "term": 6})
-    assert len(of_type(scene, "state_change")) == 3
+        driver.frame("node2", "state_change", {"old_state": "x", "new_state": new, "term": 6})
+    assert len(of_type(driver, "state_change")) == 3
 
 
 def test_push_completes_an_inferred_change_only_once() -> None:
-    scene = real()
-    scene.real_status("node2", "Candidate", 6)
+    driver = real()
+    driver.real_status("node2", "Candidate", 6)
     for _push in range(2):
-        scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 6})
-    assert [reported.completes is None for reported in of_type(scene, "state_change")] == [False, True]
+        driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 6})
+    assert [reported.completes is None for reported in of_type(driver, "state_change")] == [False, True]
 
 
 def test_push_with_a_later_term_is_another_event() -> None:
-    scene = real()
-    scene.real_status("node2", "Candidate", 6)
-    scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 7})
-    assert [reported.is_derived for reported in of_type(scene, "state_change")] == [True, False]
+    driver = real()
+    driver.real_status("node2", "Candidate", 6)
+    driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 7})
+    assert [reported.is_derived for reported in of_type(driver, "state_change")] == [True, False]
 
 
 def test_push_without_a_term_completes_an_event_from_another_gateway() -> None:
-    scene = real()
-    scene.live("gw2:8443")
-    scene.real_status("gw2:8443", term=5, node="node2")
-    scene.real_status("node2", "Candidate", 6)
-    scene.frame("gw2:8443", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
-    (reported,) = of_type(scene, "state_change")
+    driver = real()
+    driver.live("gw2:8443")
+    driver.real_status("gw2:8443", term=5, node="node2")
+    driver.real_status("node2", "Candidate", 6)
+    driver.frame("gw2:8443", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    (reported,) = of_type(driver, "state_change")
     assert reported.body == StateChange("Follower", "Candidate", 6)
 
 
 def test_late_push_is_another_event() -> None:
-    scene = real()
-    scene.real_status("node2", "Leader", 6)
-    scene.wait(16)
-    scene.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
-    assert len(of_type(scene, "state_change")) == 2
+    driver = real()
+    driver.real_status("node2", "Leader", 6)
+    driver.wait(16)
+    driver.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
+    assert len(of_type(driver, "state_change")) == 2
 
 
 def test_peer_change_from_several_nodes_is_one_event() -> None:
-    scene = three_live()
+    driver = three_live()
     change = {"event_type": "added", "peer_id": "node4", "peer_address": "node4:1"}
     for node in THREE:
-        scene.frame(node, "peer_change", change)
-    (reported,) = of_type(scene, "peer_change")
-    assert [one.observer for one in (reported.observation, *reported.evidence)] == list(THREE)
+        driver.frame(node, "peer_change", change)
+    (reported,) = of_type(driver, "peer_change")
+    assert [item.observer for item in (reported.observation, *reported.evidence)] == list(THREE)
     assert not reported.is_derived
-    scene.frame("node1", "peer_change", change)  # the same member again: a new event
-    assert len(of_type(scene, "peer_change")) == 2
+    driver.frame("node1", "peer_change", change)  # the same member again: a new event
+    assert len(of_type(driver, "peer_change")) == 2
 
 
 @pytest.mark.parametrize("addresses", [("", "node4:1"), ("node4:1", "")])
 def test_push_of_one_member_is_completed_by_another(addresses: tuple[str, str]) -> None:
-    scene = three_live()
+    driver = three_live()
     for second, (node, address) in enumerate(zip(THREE, addresses, strict=False)):
         change = {"event_type": "added", "peer_id": "node4", "peer_address": address}
-        scene.frame(node, "peer_change", change, timestamp=f"2026-11-23T08:00:0{second}Z")
-    (reported,) = of_type(scene, "peer_change")
+        driver.frame(node, "peer_change", change, timestamp=f"2026-11-23T08:00:0{second}Z")
+    (reported,) = of_type(driver, "peer_change")
     assert reported.body == PeerChange("node4", "added", "node4:1")
     assert (reported.timestamp, reported.is_pushed) == ("2026-11-23T08:00:00Z", True)
 
 
 def test_missing_old_role_is_filled_in() -> None:
-    scene = three_live()
-    scene.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 2})
-    (reported,) = of_type(scene, "state_change")
+    driver = three_live()
+    driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 2})
+    (reported,) = of_type(driver, "state_change")
     assert reported.body == StateChange("Follower", "Candidate", 2)
 
 
 def test_address_of_a_peer_change_is_filled_from_the_status() -> None:
-    scene = real()
-    scene.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
-    assert of_type(scene, "peer_change")[0].body == PeerChange("node4", "added", None, "added", None, "")
-    scene.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
-    (reported,) = of_type(scene, "peer_change")
+    driver = real()
+    driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
+    assert of_type(driver, "peer_change")[0].body == PeerChange("node4", "added", None, "added", None, "")
+    driver.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
+    (reported,) = of_type(driver, "peer_change")
     assert isinstance(reported.body, PeerChange)
     assert reported.body.peer_address == "node4:7000"
-    scene.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4", "address": ""})
-    removed = of_type(scene, "peer_change")[-1].body
+    driver.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4", "address": ""})
+    removed = of_type(driver, "peer_change")[-1].body
     assert isinstance(removed, PeerChange)
     assert removed.peer_address == "node4:7000"
 
 
 def test_inferred_peer_change_is_completed_by_the_push() -> None:
-    scene = real()
-    scene.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
-    (derived,) = of_type(scene, "peer_change")
+    driver = real()
+    driver.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
+    (derived,) = of_type(driver, "peer_change")
     assert derived.is_derived
-    scene.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
-    (reported,) = of_type(scene, "peer_change")
+    driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
+    (reported,) = of_type(driver, "peer_change")
     assert reported.completes is derived
     assert isinstance(reported.body, PeerChange)
     assert (reported.is_derived, reported.body.peer_address) == (False, "node4:7000")
 
 
 def test_metric_changes_are_inferred_from_two_complete_sets() -> None:
-    scene = real()
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
-    assert of_type(scene, "custom_metrics") == []  # the first set is not a change
-    scene.wait(5)
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER | {"value": 2}, c=COUNTER))
-    (reported,) = of_type(scene, "custom_metrics")
+    driver = real()
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
+    assert of_type(driver, "custom_metrics") == []  # the first set is not a change
+    driver.wait(5)
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER | {"value": 2}, c=COUNTER))
+    (reported,) = of_type(driver, "custom_metrics")
     assert isinstance(reported.body, CustomMetrics)
     assert reported.body.metrics == {"a": Metric("counter", 2), "c": Metric("counter", 1)}
     assert reported.body.removed == ("b",)
@@ -197,52 +197,52 @@ def test_metric_changes_are_inferred_from_two_complete_sets() -> None:
 
 
 def test_undecodable_metric_is_neither_removed_nor_added() -> None:
-    scene = real()
+    driver = real()
     for b in (UNREADABLE, COUNTER, UNREADABLE, COUNTER, UNREADABLE):
-        scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=b))
-    now = scene.observer("node1")
+        driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=b))
+    now = driver.observer("node1")
     assert now.traffic.counters.partly_parsed == 3
     assert now.report.metrics is not None
     assert list(now.report.metrics.value.metrics) == ["a", "b"]
-    assert of_type(scene, "custom_metrics") == []
+    assert of_type(driver, "custom_metrics") == []
 
 
 def test_pushed_metrics_are_not_inferred_again() -> None:
-    scene = real()
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
-    scene.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
-    (reported,) = of_type(scene, "custom_metrics")
+    driver = real()
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
+    driver.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
+    (reported,) = of_type(driver, "custom_metrics")
     assert not reported.is_derived
 
 
 def test_pushed_metrics_complete_the_inferred_event() -> None:
-    scene = real()
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
-    scene.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
-    (reported,) = of_type(scene, "custom_metrics")
+    driver = real()
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
+    driver.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
+    (reported,) = of_type(driver, "custom_metrics")
     assert (reported.is_derived, reported.is_pushed) == (False, True)
 
 
 def test_other_pushed_metrics_are_another_event() -> None:
-    scene = real()
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
-    scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
-    scene.frame("node1", "custom_metrics", {"c": COUNTER})
-    assert [reported.is_derived for reported in of_type(scene, "custom_metrics")] == [True, False]
+    driver = real()
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
+    driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
+    driver.frame("node1", "custom_metrics", {"c": COUNTER})
+    assert [reported.is_derived for reported in of_type(driver, "custom_metrics")] == [True, False]
 
 
 def test_snapshot_from_rest_is_inferred_once() -> None:
-    scene = real()
+    driver = real()
     none_yet = {"has_snapshot": False, "latest_snapshot_index": 0}
     taken = {"has_snapshot": True, "latest_snapshot_id": "5-90", "latest_snapshot_index": 90, "latest_snapshot_term": 5}
-    scene.real_status("node1", "Leader", 5, snapshot=none_yet)
-    scene.wait(1)
-    scene.rest("node1", RestCall.SNAPSHOT, taken)
-    scene.wait(4)
-    scene.real_status("node1", "Leader", 5, snapshot=taken)
-    (reported,) = of_type(scene, "snapshot")
+    driver.real_status("node1", "Leader", 5, snapshot=none_yet)
+    driver.wait(1)
+    driver.rest("node1", RestCall.SNAPSHOT, taken)
+    driver.wait(4)
+    driver.real_status("node1", "Leader", 5, snapshot=taken)
+    (reported,) = of_type(driver, "snapshot")
     assert isinstance(reported.body, Snapshot)
     assert (reported.body.index, reported.body.term, reported.is_derived) == (90, 5, True)
     assert reported.observation.source == "GET /admin/cluster/snapshot"
@@ -268,26 +268,26 @@ def test_snapshot_from_rest_is_inferred_once() -> None:
 def test_restarts_and_crashes_are_inferred_from_the_uptime(
     before: dict[str, int], after: dict[str, int], wanted: list[str]
 ) -> None:
-    scene = real()
-    scene.real_status("node2", term=5, uptime_stats=before)
-    scene.wait(5)
-    assert types(scene.real_status("node2", term=5, uptime_stats=after)) == wanted
+    driver = real()
+    driver.real_status("node2", term=5, uptime_stats=before)
+    driver.wait(5)
+    assert types(driver.real_status("node2", term=5, uptime_stats=after)) == wanted
 
 
 def test_late_rest_response_is_not_a_restart() -> None:
-    scene = real()
-    scene.real_status("node2", term=5, uptime_stats={"current_uptime_ms": 90_000, "total_sessions": 1})
-    scene.wait(1)
-    events = scene.rest("node2", RestCall.UPTIME, {"current_uptime_ms": 80_000, "total_sessions": 1})
+    driver = real()
+    driver.real_status("node2", term=5, uptime_stats={"current_uptime_ms": 90_000, "total_sessions": 1})
+    driver.wait(1)
+    events = driver.rest("node2", RestCall.UPTIME, {"current_uptime_ms": 80_000, "total_sessions": 1})
     assert events == ()
 
 
 def test_completed_event_replaces_the_first_one_in_the_log() -> None:
-    scene = real()
+    driver = real()
     log = EventLog(8)
-    (_status, derived, *rest) = scene.real_status("node2", "Candidate", 6)
+    (_status, derived, *rest) = driver.real_status("node2", "Candidate", 6)
     log.extend((derived, *rest))
-    completed = scene.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    completed = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
     end, revision = log.end, log.revision
     log.extend(completed)
     assert (log.end, log.revision, log[0]) == (end, revision + 1, completed[0])
@@ -295,9 +295,9 @@ def test_completed_event_replaces_the_first_one_in_the_log() -> None:
 
 
 def test_completion_of_a_dropped_event_is_not_kept() -> None:
-    scene = real()
-    (_status, _derived, *_rest) = scene.real_status("node2", "Candidate", 6)
-    completed = scene.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    driver = real()
+    (_status, _derived, *_rest) = driver.real_status("node2", "Candidate", 6)
+    completed = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
     kept: list[Event] = []
     keep(kept, completed)
     log = EventLog(8)

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.core.cluster.scene import Scene, types
+from tests.support.fold_driver import FoldDriver, types
 
 BEFORE: dict[str, Any] = {
     "uptime_stats": {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0},
@@ -18,77 +18,77 @@ AFTER: dict[str, Any] = {
 }
 
 
-def two_live() -> Scene:
-    scene = Scene()
-    scene.live("gw1", "gw2")
+def two_live() -> FoldDriver:
+    driver = FoldDriver()
+    driver.live("gw1", "gw2")
     for gateway in ("gw1", "gw2"):
-        scene.real_status(gateway, node="node1", **BEFORE)
-    return scene
+        driver.real_status(gateway, node="node1", **BEFORE)
+    return driver
 
 
 def test_change_shown_by_two_gateways_is_one_event() -> None:
-    scene = two_live()
-    scene.wait(5)
-    events = scene.real_status("gw1", "Candidate", 2, node="node1", **AFTER)
+    driver = two_live()
+    driver.wait(5)
+    events = driver.real_status("gw1", "Candidate", 2, node="node1", **AFTER)
     changes = ["state_change", "snapshot", "custom_metrics", "node_restarted", "node_crashed", "term_change"]
     assert types(events) == changes
-    said_ns = scene.now_ns
-    scene.wait(1)
-    assert types(scene.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
-    scene.wait(1)
-    (_status, changed) = scene.real_status("gw1", "Follower", 2, node="node1", **AFTER)
-    assert (changed.type, changed.after_ns) == ("state_change", said_ns)
+    reported_ns = driver.now_ns
+    driver.wait(1)
+    assert types(driver.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
+    driver.wait(1)
+    (_status, changed) = driver.real_status("gw1", "Follower", 2, node="node1", **AFTER)
+    assert (changed.type, changed.after_ns) == ("state_change", reported_ns)
 
 
 @pytest.mark.parametrize("part", AFTER)
 def test_late_report_from_another_gateway_is_no_new_event(part: str) -> None:
-    scene = two_live()
-    scene.wait(5)
-    assert types(scene.real_status("gw1", node="node1", **{part: AFTER[part]})) != []
-    scene.wait(5)
-    scene.real_status("gw2", node="node1")
-    scene.wait(5)
-    assert types(scene.real_status("gw2", node="node1", **{part: AFTER[part]})) == []
+    driver = two_live()
+    driver.wait(5)
+    assert types(driver.real_status("gw1", node="node1", **{part: AFTER[part]})) != []
+    driver.wait(5)
+    driver.real_status("gw2", node="node1")
+    driver.wait(5)
+    assert types(driver.real_status("gw2", node="node1", **{part: AFTER[part]})) == []
 
 
 def test_push_from_one_gateway_is_not_inferred_from_the_other() -> None:
-    scene = two_live()
-    scene.wait(5)
-    scene.frame("gw1", "custom_metrics", AFTER["custom_metrics"])
-    scene.wait(1)
+    driver = two_live()
+    driver.wait(5)
+    driver.frame("gw1", "custom_metrics", AFTER["custom_metrics"])
+    driver.wait(1)
     reported = BEFORE | {"custom_metrics": AFTER["custom_metrics"]}
-    assert types(scene.real_status("gw2", node="node1", **reported)) == []
+    assert types(driver.real_status("gw2", node="node1", **reported)) == []
 
 
 def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:
-    scene = two_live()
+    driver = two_live()
     for _beat in range(4):
-        scene.wait(5)
-        scene.real_status("gw2", node="node1", **BEFORE)
-    assert scene.observer("gw1").freshness.is_stale
-    assert "status_timeout" not in types(scene.events)
-    scene.wait(12)
-    assert types(scene.events).count("status_timeout") == 1
-    assert types(scene.real_status("gw1", node="node1", **BEFORE)) == ["status_resumed"]
-    assert types(scene.real_status("gw2", node="node1", **BEFORE)) == []
+        driver.wait(5)
+        driver.real_status("gw2", node="node1", **BEFORE)
+    assert driver.observer("gw1").freshness.is_stale
+    assert "status_timeout" not in types(driver.events)
+    driver.wait(12)
+    assert types(driver.events).count("status_timeout") == 1
+    assert types(driver.real_status("gw1", node="node1", **BEFORE)) == ["status_resumed"]
+    assert types(driver.real_status("gw2", node="node1", **BEFORE)) == []
 
 
 @pytest.mark.parametrize("beats", [7, 8])
 def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
-    scene = Scene()
-    scene.live("gw1", "gw2")
+    driver = FoldDriver()
+    driver.live("gw1", "gw2")
     for beat in range(beats):
-        scene.wait(2.5)
-        scene.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
-    assert scene.commit_index == 100 + beats - 1
+        driver.wait(2.5)
+        driver.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
+    assert driver.commit_index == 100 + beats - 1
 
 
 def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
-    scene = Scene()
-    scene.live("gw1", "gw2")
+    driver = FoldDriver()
+    driver.live("gw1", "gw2")
     for _beat in range(6):
         for gateway, role in (("gw1", "Leader"), ("gw2", "Follower")):
-            scene.wait(2.5)
-            scene.real_status(gateway, role, 3, node="node1")
-    assert types(scene.events).count("leader_change") == 1
-    assert "state_change" not in types(scene.events)
+            driver.wait(2.5)
+            driver.real_status(gateway, role, 3, node="node1")
+    assert types(driver.events).count("leader_change") == 1
+    assert "state_change" not in types(driver.events)

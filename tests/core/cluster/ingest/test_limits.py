@@ -23,8 +23,8 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import ListedMember, MemberReport, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reading
-from tests.core.cluster.incidents.builders import steps_for
-from tests.etcd.live.polled import PolledCluster
+from tests.support.etcd.polled import PolledCluster
+from tests.support.incidents import steps_for
 
 FORGED: Final = "x\nHealthy\r\x1b[2J\x9b\u202e\u2028"
 

@@ -27,7 +27,7 @@ from helios_desktop.core.sources.net.failures import Failure
 START_NS = 1_800_000_000 * NS
 
 
-class ConnectionBench:
+class ConnectionDriver:
     """A connection, its clock, and its changes so far. With a `token` there is no login by default."""
 
     def __init__(
@@ -91,9 +91,9 @@ class ConnectionBench:
         assert self.connection.accept_frame(self.connection.epoch, self.now_ns)
         return effects
 
-    def lose(self, cause: Cause = Cause.SERVER_CLOSED, said: str = "said so") -> list[Effect]:
+    def lose(self, cause: Cause = Cause.SERVER_CLOSED, text: str = "said so") -> list[Effect]:
         """Close the socket, or fail to open it."""
-        return self.give(SocketClosed(self.connection.epoch, Failure(cause, said)))
+        return self.give(SocketClosed(self.connection.epoch, Failure(cause, text)))
 
     def lose_for_good(self, cause: Cause) -> list[Effect]:
         """Fail to open the socket, and also the REST request that may follow."""

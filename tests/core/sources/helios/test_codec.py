@@ -27,8 +27,8 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
-from tests.core.model.documented import SERVER_MESSAGE_TYPES
-from tests.core.sources.helios.captured import captured_frames
+from tests.support.captured_frames import captured_frames
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 
 GUIDE: list[tuple[str, dict[str, Any], Body]] = [
     (

@@ -16,9 +16,9 @@ from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import DecodedFrame, Malformed, Status
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from tests.core.model.documented import SERVER_MESSAGE_TYPES
-from tests.core.sources.helios.captured import captured_frames
-from tests.examples import IS_FUZZING
+from tests.support.captured_frames import captured_frames
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
+from tests.support.examples import IS_FUZZING
 
 EXAMPLES: Final = 30_000 if IS_FUZZING else 200
 CAPTURES: Final = Path(__file__).parents[3] / "fixtures" / "captures"

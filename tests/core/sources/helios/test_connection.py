@@ -28,20 +28,20 @@ from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscrib
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from tests.core.sources.helios.connection_driver import START_NS, ConnectionBench
+from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver
 
 
 def test_connection_is_live_after_login_subscription_and_first_frame() -> None:
-    bench = ConnectionBench()
-    assert bench.give(Connect()) == [LogIn(1, LOGIN_PATHS[0])]
-    assert bench.give(TokenReceived(1, LoginAnswer("t", expires_in=900))) == [OpenSocket(1, "t")]
-    assert bench.give(SocketOpened(1)) == [Send(1, subscribe_frame(ALL_TOPICS)), Send(1, PING_FRAME)]
-    assert bench.give(FirstFrame(1)) == []
-    assert [change.phase for change in bench.changes] == [
+    driver = ConnectionDriver()
+    assert driver.give(Connect()) == [LogIn(1, LOGIN_PATHS[0])]
+    assert driver.give(TokenReceived(1, LoginAnswer("t", expires_in=900))) == [OpenSocket(1, "t")]
+    assert driver.give(SocketOpened(1)) == [Send(1, subscribe_frame(ALL_TOPICS)), Send(1, PING_FRAME)]
+    assert driver.give(FirstFrame(1)) == []
+    assert [change.phase for change in driver.changes] == [
         Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE,
     ]  # fmt: skip
-    assert bench.changes[0].cause is Cause.ASKED
-    assert bench.last.token_expires_at_ns == START_NS + 900 * NS
+    assert driver.changes[0].cause is Cause.ASKED
+    assert driver.last.token_expires_at_ns == START_NS + 900 * NS
 
 
 def test_repr_of_effects_contains_no_secret() -> None:
@@ -52,10 +52,10 @@ def test_repr_of_effects_contains_no_secret() -> None:
 
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.NOT_FOUND, Cause.NOT_HELIOS])
 def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose_for_good(cause)
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, cause)
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose_for_good(cause)
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, cause)
 
 
 @pytest.mark.parametrize(
@@ -68,12 +68,12 @@ def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
     ],
 )
 def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause: Cause, phase: Phase) -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.lose()
-    bench.wake()
-    bench.lose_for_good(cause)
-    assert bench.last.phase is phase
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.lose()
+    driver.wake()
+    driver.lose_for_good(cause)
+    assert driver.last.phase is phase
 
 
 @pytest.mark.parametrize(
@@ -81,35 +81,35 @@ def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause
     [Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.UNREACHABLE, Cause.TIMEOUT, Cause.SERVER_ERROR, Cause.SERVER_CLOSED],
 )
 def test_temporary_connection_errors_are_retried(cause: Cause) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose_for_good(cause)
-    assert (bench.last.phase, bench.last.cause, bench.last.attempt) == (Phase.BACKOFF, cause, 1)
-    assert bench.last.retry_at_ns == bench.connection.deadline_ns
-    assert bench.wake() == [OpenSocket(2, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose_for_good(cause)
+    assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, cause, 1)
+    assert driver.last.retry_at_ns == driver.connection.deadline_ns
+    assert driver.wake() == [OpenSocket(2, "given")]
 
 
 def test_password_is_not_sent_unencrypted_without_permission() -> None:
-    bench = ConnectionBench(may_send_secrets=False)
-    assert bench.give(Connect()) == []
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.PLAIN_TEXT)
+    driver = ConnectionDriver(may_send_secrets=False)
+    assert driver.give(Connect()) == []
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.PLAIN_TEXT)
 
 
 def test_backoff_is_exponential_with_jitter_and_a_maximum() -> None:
     first_s: list[float] = []
     late_s: list[float] = []
     for seed in range(200):
-        bench = ConnectionBench(token="given", seed=seed)
-        bench.give(Connect())
+        driver = ConnectionDriver(token="given", seed=seed)
+        driver.give(Connect())
         for attempt in range(12):
-            bench.lose(Cause.REFUSED)
-            assert bench.last.attempt == attempt + 1
-            assert bench.last.retry_at_ns is not None
-            wait_s = (bench.last.retry_at_ns - bench.now_ns) / NS
+            driver.lose(Cause.REFUSED)
+            assert driver.last.attempt == attempt + 1
+            assert driver.last.retry_at_ns is not None
+            wait_s = (driver.last.retry_at_ns - driver.now_ns) / NS
             assert 1 <= wait_s <= MAX_BACKOFF_S
             if attempt in {0, 11}:
                 (first_s if attempt == 0 else late_s).append(wait_s)
-            bench.wake()
+            driver.wake()
     assert max(first_s) <= 2
     assert max(late_s) > 0.9 * MAX_BACKOFF_S
     assert min(late_s) < 0.2 * MAX_BACKOFF_S
@@ -117,93 +117,93 @@ def test_backoff_is_exponential_with_jitter_and_a_maximum() -> None:
 
 
 def test_socket_is_current_until_disconnect() -> None:
-    bench = ConnectionBench(token="given")
-    held = [bench.connection.is_current(1)]
+    driver = ConnectionDriver(token="given")
+    held = [driver.connection.is_current(1)]
     for wish in (Connect(), SocketOpened(1), Disconnect()):
-        bench.give(wish)
-        held.append(bench.connection.is_current(1))
-        assert not bench.connection.is_current(2)
+        driver.give(wish)
+        held.append(driver.connection.is_current(1))
+        assert not driver.connection.is_current(2)
     assert held == [False, True, True, False]
 
 
 def test_attempts_restart_after_disconnect_but_not_after_skipping_the_backoff() -> None:
-    bench = ConnectionBench(token="given")
+    driver = ConnectionDriver(token="given")
     for is_offline_before, attempt in ((False, 1), (False, 2), (True, 1)):
         if is_offline_before:
-            bench.give(Disconnect())
-        bench.give(Connect())
-        bench.lose_for_good(Cause.REFUSED)
-        assert (bench.last.phase, bench.last.attempt) == (Phase.BACKOFF, attempt)
+            driver.give(Disconnect())
+        driver.give(Connect())
+        driver.lose_for_good(Cause.REFUSED)
+        assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, attempt)
 
 
 def test_rejection_counts_as_a_failed_attempt() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
     for attempt in (1, 2):
-        bench.lose_for_good(Cause.REFUSED)
-        assert (bench.last.phase, bench.last.attempt) == (Phase.BACKOFF, attempt)
-        bench.wake()
-    bench.lose_for_good(Cause.NOT_ADMIN)
-    assert (bench.last.phase, bench.last.attempt) == (Phase.REJECTED, 3)
+        driver.lose_for_good(Cause.REFUSED)
+        assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, attempt)
+        driver.wake()
+    driver.lose_for_good(Cause.NOT_ADMIN)
+    assert (driver.last.phase, driver.last.attempt) == (Phase.REJECTED, 3)
 
 
 @pytest.mark.parametrize(("lived_s", "attempt"), [(STABLE_S - 1, 4), (STABLE_S, 1)])
 def test_attempts_restart_only_after_a_stable_connection(lived_s: float, attempt: int) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
     for _ in range(3):
-        bench.lose(Cause.REFUSED)
-        bench.wake()
-    bench.open()
-    assert bench.last.attempt == 0
-    bench.live_for(lived_s)
-    bench.lose()
-    assert bench.last.attempt == attempt
+        driver.lose(Cause.REFUSED)
+        driver.wake()
+    driver.open()
+    assert driver.last.attempt == 0
+    driver.live_for(lived_s)
+    driver.lose()
+    assert driver.last.attempt == attempt
 
 
 def test_reconnect_now_skips_the_backoff() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose(Cause.REFUSED)
-    assert bench.give(Connect()) == [OpenSocket(2, "given")]
-    assert bench.give(Connect()) == []
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose(Cause.REFUSED)
+    assert driver.give(Connect()) == [OpenSocket(2, "given")]
+    assert driver.give(Connect()) == []
 
 
 def test_reconnect_now_retries_a_rejected_login() -> None:
-    bench = ConnectionBench()
-    bench.give(Connect())
-    bench.give(LoginFailed(1, Failure(Cause.BAD_CREDENTIALS)))
-    assert bench.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
+    driver = ConnectionDriver()
+    driver.give(Connect())
+    driver.give(LoginFailed(1, Failure(Cause.BAD_CREDENTIALS)))
+    assert driver.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
 
 
 def test_disconnect_cancels_a_login() -> None:
-    bench = ConnectionBench()
-    bench.give(Connect())
-    assert bench.give(Disconnect()) == [CancelLogin(1)]
-    assert bench.give(TokenReceived(1, LoginAnswer("late"))) == []
-    assert bench.last.phase is Phase.CLOSED
-    assert bench.connection.deadline_ns is None
+    driver = ConnectionDriver()
+    driver.give(Connect())
+    assert driver.give(Disconnect()) == [CancelLogin(1)]
+    assert driver.give(TokenReceived(1, LoginAnswer("late"))) == []
+    assert driver.last.phase is Phase.CLOSED
+    assert driver.connection.deadline_ns is None
 
 
 def test_socket_with_a_message_is_closed_immediately() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    assert bench.give(Disconnect()) == [CloseSocket(1)]
-    assert bench.connection.deadline_ns is None
-    assert not bench.connection.accept_frame(1, bench.now_ns)
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    assert driver.give(Disconnect()) == [CloseSocket(1)]
+    assert driver.connection.deadline_ns is None
+    assert not driver.connection.accept_frame(1, driver.now_ns)
 
 
 def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1))
-    assert bench.give(Disconnect(), after_s=0.1) == []
-    assert bench.last.phase is Phase.CLOSED
-    assert bench.wake() == [CloseSocket(1)]
-    assert bench.now_ns == START_NS + int(MIN_SOCKET_AGE_S * NS)
-    assert bench.give(FirstFrame(1)) == []
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1))
+    assert driver.give(Disconnect(), after_s=0.1) == []
+    assert driver.last.phase is Phase.CLOSED
+    assert driver.wake() == [CloseSocket(1)]
+    assert driver.now_ns == START_NS + int(MIN_SOCKET_AGE_S * NS)
+    assert driver.give(FirstFrame(1)) == []
 
-    other = ConnectionBench(token="given")
+    other = ConnectionDriver(token="given")
     other.give(Connect())
     other.give(SocketOpened(1))
     other.give(Disconnect())
@@ -211,41 +211,41 @@ def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
 
 
 def test_socket_that_opens_after_disconnect_is_closed_after_its_minimum_age() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    assert bench.give(Disconnect()) == []
-    assert bench.give(SocketOpened(1), after_s=3) == []
-    assert bench.wake() == [CloseSocket(1)]
-    assert bench.now_ns == START_NS + int((3 + MIN_SOCKET_AGE_S) * NS)
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    assert driver.give(Disconnect()) == []
+    assert driver.give(SocketOpened(1), after_s=3) == []
+    assert driver.wake() == [CloseSocket(1)]
+    assert driver.now_ns == START_NS + int((3 + MIN_SOCKET_AGE_S) * NS)
 
 
 def test_next_socket_opens_after_the_previous_one_has_closed() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.give(Disconnect())
-    assert bench.give(Connect()) == []
-    assert bench.last.phase is Phase.CONNECTING
-    assert bench.give(SocketClosed(1, Failure(Cause.SERVER_CLOSED))) == [OpenSocket(2, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.give(Disconnect())
+    assert driver.give(Connect()) == []
+    assert driver.last.phase is Phase.CONNECTING
+    assert driver.give(SocketClosed(1, Failure(Cause.SERVER_CLOSED))) == [OpenSocket(2, "given")]
 
 
 def test_late_inputs_of_an_older_socket_are_ignored() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.lose()
-    bench.wake()
-    count = len(bench.changes)
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.lose()
+    driver.wake()
+    count = len(driver.changes)
     for late in (SocketOpened(1), FirstFrame(1), SocketClosed(1, Failure(Cause.NOT_ADMIN))):
-        assert bench.give(late) == []
-    assert not bench.connection.accept_frame(1, bench.now_ns)
-    assert len(bench.changes) == count
+        assert driver.give(late) == []
+    assert not driver.connection.accept_frame(1, driver.now_ns)
+    assert len(driver.changes) == count
 
 
 def test_subscription_is_sent_immediately_and_after_every_reconnect() -> None:
     topics = frozenset({Topic.LATENCY})
-    bench = ConnectionBench(token="given")
-    assert bench.give(SetSubscription(ALL_TOPICS)) == []
-    bench.go_live()
-    assert bench.give(SetSubscription(topics)) == [Send(1, subscribe_frame(topics))]
-    bench.lose()
-    bench.wake()
-    assert bench.give(SocketOpened(2))[0] == Send(2, subscribe_frame(topics))
+    driver = ConnectionDriver(token="given")
+    assert driver.give(SetSubscription(ALL_TOPICS)) == []
+    driver.go_live()
+    assert driver.give(SetSubscription(topics)) == [Send(1, subscribe_frame(topics))]
+    driver.lose()
+    driver.wake()
+    assert driver.give(SocketOpened(2))[0] == Send(2, subscribe_frame(topics))

@@ -38,7 +38,7 @@ from helios_desktop.core.sources.helios.timers import (
     REFUSED_PAUSE_S,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from tests.core.sources.helios.connection_driver import START_NS, ConnectionBench
+from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver
 
 STATUS: Final = RestCall.STATUS
 LATENCY: Final = frozenset({RestCall.LATENCY})
@@ -50,14 +50,14 @@ NO_RAFT: Final = Failure(Cause.RAFT_NOT_ENABLED, "503 Raft not enabled")
 NOT_THERE: Final = Failure(Cause.NOT_FOUND, "404 page not found")
 
 
-def polling(*, has_token: bool = True, has_login: bool | None = None) -> ConnectionBench:
+def polling(*, has_token: bool = True, has_login: bool | None = None) -> ConnectionDriver:
     """Return a connection that polls over REST because its WebSocket is blocked."""
-    bench = ConnectionBench(token="given" if has_token else "", has_login=has_login)
-    effects = bench.give(Connect())
+    driver = ConnectionDriver(token="given" if has_token else "", has_login=has_login)
+    effects = driver.give(Connect())
     if effects == [LogIn(1, LOGIN_PATHS[0])]:
-        bench.give(TokenReceived(1, LoginAnswer("token", expires_in=900)))
-    bench.block()
-    return bench
+        driver.give(TokenReceived(1, LoginAnswer("token", expires_in=900)))
+    driver.block()
+    return driver
 
 
 def reads_of(effects: Sequence[object]) -> list[StartRead]:
@@ -68,183 +68,183 @@ def reads_of(effects: Sequence[object]) -> list[StartRead]:
 
 
 def test_rest_is_not_polled_before_the_connection_is_live() -> None:
-    bench = ConnectionBench(token="given")
-    assert bench.give(Poll(LATENCY)) == []
-    assert bench.give(Connect()) == [OpenSocket(1, "given")]
-    assert bench.give(SocketOpened(1)) == [Send(1, subscribe_frame(ALL_TOPICS)), Send(1, PING_FRAME)]
-    assert bench.give(FirstFrame(1)) == [StartRead(1, RestCall.LATENCY, "given")]
+    driver = ConnectionDriver(token="given")
+    assert driver.give(Poll(LATENCY)) == []
+    assert driver.give(Connect()) == [OpenSocket(1, "given")]
+    assert driver.give(SocketOpened(1)) == [Send(1, subscribe_frame(ALL_TOPICS)), Send(1, PING_FRAME)]
+    assert driver.give(FirstFrame(1)) == [StartRead(1, RestCall.LATENCY, "given")]
 
 
 def test_resource_is_polled_immediately_and_then_at_its_interval() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    assert bench.give(Poll(LATENCY)) == [StartRead(1, RestCall.LATENCY, "given")]
-    assert bench.give(ReadEnded(1, 200), after_s=0.2) == []
-    assert reads_of(bench.live_for(4.7)) == []
-    assert reads_of(bench.live_for(0.1)) == [StartRead(2, RestCall.LATENCY, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    assert driver.give(Poll(LATENCY)) == [StartRead(1, RestCall.LATENCY, "given")]
+    assert driver.give(ReadEnded(1, 200), after_s=0.2) == []
+    assert reads_of(driver.live_for(4.7)) == []
+    assert reads_of(driver.live_for(0.1)) == [StartRead(2, RestCall.LATENCY, "given")]
 
 
 def test_polling_stops_when_it_is_no_longer_requested() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.give(Poll(LATENCY))
-    bench.give(ReadEnded(1, 200))
-    bench.give(Poll(frozenset()))
-    assert reads_of(bench.live_for(60)) == []
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.give(Poll(LATENCY))
+    driver.give(ReadEnded(1, 200))
+    driver.give(Poll(frozenset()))
+    assert reads_of(driver.live_for(60)) == []
 
 
 def test_rest_requests_use_the_current_token() -> None:
-    bench = ConnectionBench()
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    bench.give(ReadEnded(1, 200))
+    driver = ConnectionDriver()
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    driver.give(ReadEnded(1, 200))
     renewals: list[object] = []
     while not renewals:
-        effects = bench.live_for(5)
+        effects = driver.live_for(5)
         for read in reads_of(effects):
             assert read.token == "token"
-            bench.give(ReadEnded(read.number, 200))
+            driver.give(ReadEnded(read.number, 200))
         renewals = [effect for effect in effects if isinstance(effect, Refresh)]
-    bench.give(TokenReceived(2, LoginAnswer("t2")))
-    [read] = reads_of(bench.live_for(5))
+    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    [read] = reads_of(driver.live_for(5))
     assert read.token == "t2"
 
 
 def test_rest_request_is_cancelled_when_the_socket_closes() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    assert bench.lose() == [CancelRead(1)]
-    count = len(bench.changes)
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == []
-    assert len(bench.changes) == count
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    assert driver.lose() == [CancelRead(1)]
+    count = len(driver.changes)
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == []
+    assert len(driver.changes) == count
 
 
 def test_unauthorized_rest_request_renews_the_token_once() -> None:
-    bench = ConnectionBench()
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == [Refresh(2, "refresh")]
-    assert bench.connection.phase is Phase.LIVE
-    bench.give(TokenReceived(2, LoginAnswer("t2", expires_in=500)))
-    assert bench.live_for(6)[-1] == StartRead(2, RestCall.LATENCY, "t2")
-    assert bench.give(ReadEnded(2, 401, REFUSED)) == []
-    assert all(effect == Send(1, PING_FRAME) for effect in bench.live_for(400))
+    driver = ConnectionDriver()
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == [Refresh(2, "refresh")]
+    assert driver.connection.phase is Phase.LIVE
+    driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=500)))
+    assert driver.live_for(6)[-1] == StartRead(2, RestCall.LATENCY, "t2")
+    assert driver.give(ReadEnded(2, 401, REFUSED)) == []
+    assert all(effect == Send(1, PING_FRAME) for effect in driver.live_for(400))
     # After the next regular renewal the request is sent again, and if it is refused, the token is renewed again.
-    assert Refresh(3, "refresh") in bench.live_for(60)
-    [read] = reads_of(bench.give(TokenReceived(3, LoginAnswer("t3", expires_in=900))))
+    assert Refresh(3, "refresh") in driver.live_for(60)
+    [read] = reads_of(driver.give(TokenReceived(3, LoginAnswer("t3", expires_in=900))))
     assert read.token == "t3"
-    assert bench.give(ReadEnded(read.number, 401, REFUSED)) == [Refresh(4, "refresh")]
+    assert driver.give(ReadEnded(read.number, 401, REFUSED)) == [Refresh(4, "refresh")]
 
 
 def test_unauthorized_rest_request_renews_the_token_again_after_a_reconnect() -> None:
-    bench = ConnectionBench()
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    bench.give(ReadEnded(1, 401, REFUSED))
-    bench.give(TokenReceived(2, LoginAnswer("t2")))
-    bench.live_for(6)
-    bench.give(ReadEnded(2, 401, REFUSED))
-    bench.lose()
-    while bench.connection.phase is not Phase.CONNECTING:
-        bench.wake()
-    bench.open()
-    assert [read.number for read in reads_of(bench.live_for(600))] == [3]
-    assert bench.give(ReadEnded(3, 401, REFUSED)) == [Refresh(3, "refresh")]
+    driver = ConnectionDriver()
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    driver.give(ReadEnded(1, 401, REFUSED))
+    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    driver.live_for(6)
+    driver.give(ReadEnded(2, 401, REFUSED))
+    driver.lose()
+    while driver.connection.phase is not Phase.CONNECTING:
+        driver.wake()
+    driver.open()
+    assert [read.number for read in reads_of(driver.live_for(600))] == [3]
+    assert driver.give(ReadEnded(3, 401, REFUSED)) == [Refresh(3, "refresh")]
 
 
 def test_unauthorized_rest_request_with_the_previous_token_is_ignored() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    bench.live_for(838)
-    effects = bench.give(Poll(LATENCY))
+    driver = ConnectionDriver()
+    driver.go_live()
+    driver.live_for(838)
+    effects = driver.give(Poll(LATENCY))
     assert effects == [StartRead(1, RestCall.LATENCY, "token")]
-    assert Refresh(2, "refresh") in bench.live_for(3)
-    bench.give(TokenReceived(2, LoginAnswer("t2")))
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == []
-    assert StartRead(2, RestCall.LATENCY, "t2") in bench.live_for(6)
+    assert Refresh(2, "refresh") in driver.live_for(3)
+    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == []
+    assert StartRead(2, RestCall.LATENCY, "t2") in driver.live_for(6)
 
 
 def test_a_refused_rest_request_is_shown_with_the_missing_data_while_the_websocket_is_live() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
-    bench.go_live()
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == []
-    assert (bench.last.phase, bench.last.cause) == (Phase.LIVE, Cause.REST_REFUSED)
-    assert bench.last.detail == "latency, uptime history"
-    assert len(bench.changes) == 4  # connecting, syncing, live, rejected
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
+    driver.go_live()
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == []
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.REST_REFUSED)
+    assert driver.last.detail == "latency, uptime history"
+    assert len(driver.changes) == 4  # connecting, syncing, live, rejected
 
 
 def test_a_refused_rest_request_is_forgotten_when_the_next_one_succeeds() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    bench.give(ReadEnded(1, 403, FORBIDDEN))
-    assert bench.last.detail == "latency"
-    [again] = reads_of(bench.live_for(REFUSED_PAUSE_S))
-    bench.give(ReadEnded(again.number, 200))
-    assert (bench.last.phase, bench.last.cause) == (Phase.LIVE, Cause.NONE)
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    driver.give(ReadEnded(1, 403, FORBIDDEN))
+    assert driver.last.detail == "latency"
+    [again] = reads_of(driver.live_for(REFUSED_PAUSE_S))
+    driver.give(ReadEnded(again.number, 200))
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
 
 
 def test_a_refused_renewal_is_shown_while_the_websocket_is_live() -> None:
-    bench = ConnectionBench(token="given", has_login=True)
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    [login] = bench.give(ReadEnded(1, 401, REFUSED))
+    driver = ConnectionDriver(token="given", has_login=True)
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    [login] = driver.give(ReadEnded(1, 401, REFUSED))
     assert isinstance(login, LogIn)
-    bench.give(LoginFailed(login.number, Failure(Cause.BAD_CREDENTIALS, "401 Invalid credentials")))
-    assert (bench.last.phase, bench.last.cause) == (Phase.LIVE, Cause.BAD_CREDENTIALS)
-    assert bench.last.detail == "401 Invalid credentials; missing data: latency"
+    driver.give(LoginFailed(login.number, Failure(Cause.BAD_CREDENTIALS, "401 Invalid credentials")))
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.BAD_CREDENTIALS)
+    assert driver.last.detail == "401 Invalid credentials; missing data: latency"
 
 
 def test_a_new_token_ends_a_rest_refusal() -> None:
-    bench = ConnectionBench()
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    [renewal] = bench.give(ReadEnded(1, 401, REFUSED))
-    assert bench.last.cause is Cause.REST_REFUSED
+    driver = ConnectionDriver()
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    [renewal] = driver.give(ReadEnded(1, 401, REFUSED))
+    assert driver.last.cause is Cause.REST_REFUSED
     assert isinstance(renewal, Refresh)
-    bench.give(TokenReceived(renewal.number, LoginAnswer("fresh")))
-    assert (bench.last.phase, bench.last.cause) == (Phase.LIVE, Cause.NONE)
+    driver.give(TokenReceived(renewal.number, LoginAnswer("fresh")))
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
 
 
 def test_retry_after_is_respected_by_the_next_rest_request() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    bench.give(ReadEnded(1, 429, replace(LIMITED, retry_after_s=90)))
-    assert reads_of(bench.live_for(89)) == []
-    assert len(reads_of(bench.live_for(1))) == 1
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    driver.give(ReadEnded(1, 429, replace(LIMITED, retry_after_s=90)))
+    assert reads_of(driver.live_for(89)) == []
+    assert len(reads_of(driver.live_for(1))) == 1
 
 
 def test_unauthorized_rest_request_without_login_is_not_repeated() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(LATENCY))
-    bench.go_live()
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == []
-    assert bench.last.phase is Phase.LIVE
-    assert reads_of(bench.live_for(60)) == []
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == []
+    assert driver.last.phase is Phase.LIVE
+    assert reads_of(driver.live_for(60)) == []
 
 
 @pytest.mark.parametrize("failure", [NOT_THERE, BROKEN, NO_RAFT, LIMITED])
 def test_other_rest_errors_do_not_affect_a_live_connection(failure: Failure) -> None:
-    bench = ConnectionBench()
-    bench.give(Poll(frozenset({STATUS})))
-    bench.go_live()
-    count = len(bench.changes)
-    assert bench.give(ReadEnded(1, int(failure.detail[:3]), failure)) == []
-    assert len(bench.changes) == count
+    driver = ConnectionDriver()
+    driver.give(Poll(frozenset({STATUS})))
+    driver.go_live()
+    count = len(driver.changes)
+    assert driver.give(ReadEnded(1, int(failure.detail[:3]), failure)) == []
+    assert len(driver.changes) == count
 
 
 def test_hanging_rest_request_delays_others_until_its_timeout() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
-    bench.go_live()
-    bench.give(ReadEnded(1, 200))
-    assert reads_of(bench.live_for(MIN_INTERVAL_S)) == [StartRead(2, RestCall.UPTIME_HISTORY, "given")]
-    assert reads_of(bench.live_for(8)) == []
-    assert bench.give(ReadEnded(2, None, Failure(Cause.TIMEOUT))) == [StartRead(3, RestCall.LATENCY, "given")]
-    assert bench.connection.phase is Phase.LIVE
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
+    driver.go_live()
+    driver.give(ReadEnded(1, 200))
+    assert reads_of(driver.live_for(MIN_INTERVAL_S)) == [StartRead(2, RestCall.UPTIME_HISTORY, "given")]
+    assert reads_of(driver.live_for(8)) == []
+    assert driver.give(ReadEnded(2, None, Failure(Cause.TIMEOUT))) == [StartRead(3, RestCall.LATENCY, "given")]
+    assert driver.connection.phase is Phase.LIVE
 
 
 # Diagnosis of a blocked WebSocket
@@ -254,12 +254,12 @@ def test_hanging_rest_request_delays_others_until_its_timeout() -> None:
     "cause", [Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE]
 )
 def test_status_is_polled_over_rest_if_the_websocket_is_blocked(cause: Cause) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    assert bench.lose(cause, "as the proxy says") == [StartRead(1, STATUS, "given")]
-    assert bench.last.phase is Phase.CONNECTING
-    assert bench.give(ReadEnded(1, 200)) == []
-    assert (bench.last.phase, bench.last.cause, bench.last.detail, bench.last.attempt) == (
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    assert driver.lose(cause, "as the proxy says") == [StartRead(1, STATUS, "given")]
+    assert driver.last.phase is Phase.CONNECTING
+    assert driver.give(ReadEnded(1, 200)) == []
+    assert (driver.last.phase, driver.last.cause, driver.last.detail, driver.last.attempt) == (
         Phase.POLLING, Cause.SOCKET_BLOCKED, "as the proxy says", 0,
     )  # fmt: skip
 
@@ -268,125 +268,125 @@ def test_status_is_polled_over_rest_if_the_websocket_is_blocked(cause: Cause) ->
     "cause", [Cause.REFUSED, Cause.UNKNOWN_HOST, Cause.TLS, Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS]
 )
 def test_connection_errors_without_a_proxy_are_not_diagnosed_over_rest(cause: Cause) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    assert bench.lose(cause) == []
-    assert bench.last.cause is cause
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    assert driver.lose(cause) == []
+    assert driver.last.cause is cause
 
 
 def test_blocked_websocket_is_not_diagnosed_without_a_token() -> None:
-    bench = ConnectionBench(has_login=False)
-    bench.give(Connect())
-    assert bench.lose(Cause.NOT_HELIOS) == []
-    assert bench.last.phase is Phase.REJECTED
+    driver = ConnectionDriver(has_login=False)
+    driver.give(Connect())
+    assert driver.lose(Cause.NOT_HELIOS) == []
+    assert driver.last.phase is Phase.REJECTED
 
 
 def test_websocket_that_was_open_is_not_considered_blocked() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1))
-    assert bench.lose(Cause.SERVER_ERROR) == []
-    assert bench.last.phase is Phase.BACKOFF
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1))
+    assert driver.lose(Cause.SERVER_ERROR) == []
+    assert driver.last.phase is Phase.BACKOFF
 
 
 @pytest.mark.parametrize("answer", [None, NOT_THERE, BROKEN])
 @pytest.mark.parametrize(("cause", "phase"), [(Cause.NOT_FOUND, Phase.REJECTED), (Cause.SERVER_ERROR, Phase.BACKOFF)])
 def test_websocket_failure_is_reported_if_rest_fails_too(answer: Failure | None, cause: Cause, phase: Phase) -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose(cause, "404 Node not found: node9")
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose(cause, "404 Node not found: node9")
     status = None if answer is None else int(answer.detail[:3])
-    bench.give(ReadEnded(1, status, answer or Failure(Cause.REFUSED)))
-    assert (bench.last.phase, bench.last.cause, bench.last.detail) == (phase, cause, "404 Node not found: node9")
+    driver.give(ReadEnded(1, status, answer or Failure(Cause.REFUSED)))
+    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (phase, cause, "404 Node not found: node9")
 
 
 def test_gateway_without_raft_is_reported_and_retried() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose(Cause.NOT_HELIOS)
-    bench.give(ReadEnded(1, 503, NO_RAFT))
-    assert (bench.last.phase, bench.last.cause, bench.last.detail) == (
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose(Cause.NOT_HELIOS)
+    driver.give(ReadEnded(1, 503, NO_RAFT))
+    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (
         Phase.BACKOFF, Cause.RAFT_NOT_ENABLED, "503 Raft not enabled",
     )  # fmt: skip
 
 
 def test_rate_limited_diagnosis_is_retried_after_the_pause() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose(Cause.NOT_HELIOS)
-    bench.give(ReadEnded(1, 429, LIMITED))
-    limited_ns = bench.now_ns
-    assert (bench.last.phase, bench.last.cause) == (Phase.BACKOFF, Cause.SERVER_ERROR)
-    bench.wake()
-    if (early := bench.lose(Cause.NOT_HELIOS)) == []:
-        early = bench.wake()
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose(Cause.NOT_HELIOS)
+    driver.give(ReadEnded(1, 429, LIMITED))
+    limited_ns = driver.now_ns
+    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SERVER_ERROR)
+    driver.wake()
+    if (early := driver.lose(Cause.NOT_HELIOS)) == []:
+        early = driver.wake()
     assert early == [StartRead(2, STATUS, "given")]
-    assert bench.now_ns - limited_ns >= FIRST_LIMIT_PAUSE_S * NS
+    assert driver.now_ns - limited_ns >= FIRST_LIMIT_PAUSE_S * NS
 
 
 def test_unauthorized_diagnosis_is_followed_by_one_login() -> None:
-    bench = ConnectionBench(token="given", has_login=True)
-    bench.give(Connect())
-    bench.lose(Cause.NOT_HELIOS)
-    assert bench.give(ReadEnded(1, 401, REFUSED)) == [LogIn(1, LOGIN_PATHS[0])]
-    assert bench.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
-    bench.lose(Cause.NOT_HELIOS)
-    bench.wake()
-    bench.give(ReadEnded(2, 401, REFUSED))
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver = ConnectionDriver(token="given", has_login=True)
+    driver.give(Connect())
+    driver.lose(Cause.NOT_HELIOS)
+    assert driver.give(ReadEnded(1, 401, REFUSED)) == [LogIn(1, LOGIN_PATHS[0])]
+    assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
+    driver.lose(Cause.NOT_HELIOS)
+    driver.wake()
+    driver.give(ReadEnded(2, 401, REFUSED))
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_disconnect_cancels_the_diagnosis() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.lose(Cause.NOT_HELIOS)
-    assert bench.give(Disconnect()) == [CancelRead(1)]
-    assert bench.give(ReadEnded(1, 200)) == []
-    assert bench.last.phase is Phase.CLOSED
-    assert bench.connection.deadline_ns is None
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.lose(Cause.NOT_HELIOS)
+    assert driver.give(Disconnect()) == [CancelRead(1)]
+    assert driver.give(ReadEnded(1, 200)) == []
+    assert driver.last.phase is Phase.CLOSED
+    assert driver.connection.deadline_ns is None
 
 
 # Instead of a WebSocket
 
 
 def test_status_is_polled_every_five_seconds_with_the_requested_resources() -> None:
-    bench = polling()
-    began_ns = bench.now_ns
-    bench.give(Poll(LATENCY))
+    driver = polling()
+    began_ns = driver.now_ns
+    driver.give(Poll(LATENCY))
     reads: list[tuple[float, RestCall]] = []
     while len(reads) < 6:
-        read = bench.until_read()
-        reads.append(((bench.now_ns - began_ns) / NS, read.call))
-        bench.give(ReadEnded(read.number, 200))
+        read = driver.until_read()
+        reads.append(((driver.now_ns - began_ns) / NS, read.call))
+        driver.give(ReadEnded(read.number, 200))
     assert [call for _, call in reads] == [RestCall.LATENCY, STATUS] * 3
     assert [at_s for at_s, call in reads if call is STATUS] == pytest.approx([5, 10, 15], abs=0.1)
 
 
 def test_websocket_is_retried_every_minute_while_polling() -> None:
-    bench = polling()
-    count = len(bench.changes)
+    driver = polling()
+    count = len(driver.changes)
     for epoch in (2, 3):
-        began_ns = bench.now_ns
+        began_ns = driver.now_ns
         effects: list[object] = []
         while not any(isinstance(effect, OpenSocket) for effect in effects):
-            effects = [*bench.wake()]
+            effects = [*driver.wake()]
             for read in reads_of(effects):
-                effects += bench.give(ReadEnded(read.number, 200))
+                effects += driver.give(ReadEnded(read.number, 200))
         assert OpenSocket(epoch, "given") in effects
-        assert bench.now_ns - began_ns == SOCKET_RETRY_S * NS
-        bench.lose(Cause.NOT_ADMIN)
-    assert len(bench.changes) == count
-    assert bench.connection.phase is Phase.POLLING
+        assert driver.now_ns - began_ns == SOCKET_RETRY_S * NS
+        driver.lose(Cause.NOT_ADMIN)
+    assert len(driver.changes) == count
+    assert driver.connection.phase is Phase.POLLING
 
 
 def test_polling_ends_when_the_websocket_opens() -> None:
-    bench = polling()
-    assert bench.give(Connect()) == [OpenSocket(2, "given")]
-    assert bench.connection.phase is Phase.POLLING
-    assert bench.give(Connect()) == []
-    bench.open()
-    assert [change.phase for change in bench.changes[-2:]] == [Phase.SYNCING, Phase.LIVE]
-    assert all(effect == Send(2, PING_FRAME) for effect in bench.live_for(100))
+    driver = polling()
+    assert driver.give(Connect()) == [OpenSocket(2, "given")]
+    assert driver.connection.phase is Phase.POLLING
+    assert driver.give(Connect()) == []
+    driver.open()
+    assert [change.phase for change in driver.changes[-2:]] == [Phase.SYNCING, Phase.LIVE]
+    assert all(effect == Send(2, PING_FRAME) for effect in driver.live_for(100))
 
 
 @pytest.mark.parametrize(
@@ -394,135 +394,135 @@ def test_polling_ends_when_the_websocket_opens() -> None:
     [(None, Failure(Cause.TIMEOUT, "no answer in time")), (500, BROKEN), (404, NOT_THERE), (503, NO_RAFT)],
 )
 def test_three_failed_polls_in_a_row_lose_the_connection(status: int | None, failure: Failure) -> None:
-    bench = polling()
+    driver = polling()
     for good_or_not in (status, status, 200, status, status):
-        bench.poll_status(good_or_not, None if good_or_not == 200 else failure)
-        assert bench.connection.phase is Phase.POLLING
+        driver.poll_status(good_or_not, None if good_or_not == 200 else failure)
+        assert driver.connection.phase is Phase.POLLING
     assert MAX_FAILED_POLLS == 3
-    bench.poll_status(status, failure)
-    assert (bench.last.phase, bench.last.cause, bench.last.detail) == (Phase.BACKOFF, failure.cause, failure.detail)
+    driver.poll_status(status, failure)
+    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (Phase.BACKOFF, failure.cause, failure.detail)
 
 
 def test_failed_polls_are_reset_when_polling_starts_again() -> None:
-    bench = polling()
+    driver = polling()
     for spell in range(3):
         for _ in range(MAX_FAILED_POLLS):
-            assert bench.connection.phase is Phase.POLLING
-            bench.poll_status(500, BROKEN)
-        assert bench.last.phase is Phase.BACKOFF
-        assert bench.last.attempt == spell + 1
-        bench.wake()
-        bench.block()
+            assert driver.connection.phase is Phase.POLLING
+            driver.poll_status(500, BROKEN)
+        assert driver.last.phase is Phase.BACKOFF
+        assert driver.last.attempt == spell + 1
+        driver.wake()
+        driver.block()
 
 
 def test_attempts_restart_after_stable_polling() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
     for _ in range(3):
-        bench.lose(Cause.REFUSED)
-        bench.wake()
-    bench.block()
-    while bench.now_ns < START_NS + 60 * NS:
-        bench.poll_status(200)
+        driver.lose(Cause.REFUSED)
+        driver.wake()
+    driver.block()
+    while driver.now_ns < START_NS + 60 * NS:
+        driver.poll_status(200)
     for _ in range(MAX_FAILED_POLLS):
-        bench.poll_status(500, BROKEN)
-    assert (bench.last.phase, bench.last.attempt) == (Phase.BACKOFF, 1)
+        driver.poll_status(500, BROKEN)
+    assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, 1)
 
 
 def test_rate_limit_is_not_a_failed_poll() -> None:
-    bench = polling()
+    driver = polling()
     for _ in range(10):
-        bench.poll_status(429, LIMITED)
-    assert bench.connection.phase is Phase.POLLING
+        driver.poll_status(429, LIMITED)
+    assert driver.connection.phase is Phase.POLLING
 
 
 def test_only_status_requests_count_as_failed_polls() -> None:
-    bench = polling()
-    bench.give(Poll(LATENCY))
+    driver = polling()
+    driver.give(Poll(LATENCY))
     for _ in range(20):
-        read = bench.until_read()
+        read = driver.until_read()
         ok = read.call is STATUS
-        bench.give(ReadEnded(read.number, 200 if ok else 500, None if ok else BROKEN))
-    assert bench.connection.phase is Phase.POLLING
+        driver.give(ReadEnded(read.number, 200 if ok else 500, None if ok else BROKEN))
+    assert driver.connection.phase is Phase.POLLING
 
 
 def test_unauthorized_poll_is_followed_by_one_login() -> None:
-    bench = polling(has_login=True)
-    assert bench.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
-    assert bench.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900))) == [OpenSocket(2, "fresh")]
-    bench.block()
-    assert bench.until_read().token == "fresh"
+    driver = polling(has_login=True)
+    assert driver.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
+    assert driver.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900))) == [OpenSocket(2, "fresh")]
+    driver.block()
+    assert driver.until_read().token == "fresh"
 
 
 def test_unauthorized_poll_after_a_new_login_needs_the_user() -> None:
-    bench = polling(has_login=True)
-    bench.poll_status(401, REFUSED)
-    bench.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900)))
-    bench.lose(Cause.NOT_HELIOS)
-    bench.wake()
-    bench.give(ReadEnded(3, 401, REFUSED))
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver = polling(has_login=True)
+    driver.poll_status(401, REFUSED)
+    driver.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900)))
+    driver.lose(Cause.NOT_HELIOS)
+    driver.wake()
+    driver.give(ReadEnded(3, 401, REFUSED))
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_rejected_login_after_an_unauthorized_poll_needs_the_user() -> None:
-    bench = polling(has_login=True)
-    bench.poll_status(401, REFUSED)
-    bench.give(LoginFailed(1, REFUSED))
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver = polling(has_login=True)
+    driver.poll_status(401, REFUSED)
+    driver.give(LoginFailed(1, REFUSED))
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_unauthorized_poll_without_login_needs_the_user() -> None:
-    bench = polling()
-    bench.poll_status(401, REFUSED)
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver = polling()
+    driver.poll_status(401, REFUSED)
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_user_who_loses_the_admin_role_is_rejected() -> None:
-    bench = polling()
-    bench.poll_status(403, FORBIDDEN)
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.NOT_ADMIN)
+    driver = polling()
+    driver.poll_status(403, FORBIDDEN)
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.NOT_ADMIN)
 
 
 def test_websocket_attempt_is_not_cancelled_when_polling_ends() -> None:
-    bench = polling(has_login=True)
-    bench.give(Connect())
-    assert bench.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
-    assert bench.give(SocketOpened(2)) == []
-    assert bench.give(TokenReceived(1, LoginAnswer("fresh"))) == []
-    assert bench.connection.phase is Phase.CONNECTING
-    assert bench.wake() == [CloseSocket(2)]
-    assert bench.give(SocketClosed(2, Failure(Cause.SERVER_CLOSED))) == [OpenSocket(3, "fresh")]
+    driver = polling(has_login=True)
+    driver.give(Connect())
+    assert driver.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
+    assert driver.give(SocketOpened(2)) == []
+    assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == []
+    assert driver.connection.phase is Phase.CONNECTING
+    assert driver.wake() == [CloseSocket(2)]
+    assert driver.give(SocketClosed(2, Failure(Cause.SERVER_CLOSED))) == [OpenSocket(3, "fresh")]
 
 
 def test_token_is_renewed_while_polling() -> None:
-    bench = polling(has_token=False)
+    driver = polling(has_token=False)
     effects: list[object] = []
     while LogIn(2, LOGIN_PATHS[0]) not in effects:
-        effects = [*bench.wake()]
+        effects = [*driver.wake()]
         for effect in effects:
             if isinstance(effect, StartRead):
-                bench.give(ReadEnded(effect.number, 200))
+                driver.give(ReadEnded(effect.number, 200))
             elif isinstance(effect, OpenSocket):
-                bench.lose(Cause.NOT_HELIOS)
-    bench.give(TokenReceived(2, LoginAnswer("t2", expires_in=900)))
-    assert (bench.last.phase, bench.last.cause, bench.last.detail) == (
+                driver.lose(Cause.NOT_HELIOS)
+    driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=900)))
+    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (
         Phase.POLLING, Cause.SOCKET_BLOCKED, "400 Bad Request",
     )  # fmt: skip
-    assert bench.last.token_expires_at_ns == bench.now_ns + 900 * NS
+    assert driver.last.token_expires_at_ns == driver.now_ns + 900 * NS
 
 
 def test_disconnect_stops_polling() -> None:
-    bench = polling()
-    read = bench.until_read()
-    assert bench.give(Disconnect()) == [CancelRead(read.number)]
-    assert bench.last.phase is Phase.CLOSED
-    assert bench.connection.deadline_ns is None
+    driver = polling()
+    read = driver.until_read()
+    assert driver.give(Disconnect()) == [CancelRead(read.number)]
+    assert driver.last.phase is Phase.CLOSED
+    assert driver.connection.deadline_ns is None
 
 
 def test_missed_polls_are_not_made_up_for_after_a_suspension() -> None:
-    bench = polling()
-    effects = bench.give(Wake(), after_s=3600)
+    driver = polling()
+    effects = driver.give(Wake(), after_s=3600)
     assert [*effects] == [OpenSocket(2, "given"), StartRead(2, STATUS, "given")]
-    bench.give(ReadEnded(2, 200))
-    bench.lose(Cause.NOT_HELIOS)
-    assert bench.connection.deadline_ns == bench.now_ns + POLL_INTERVALS_S[STATUS] * NS
+    driver.give(ReadEnded(2, 200))
+    driver.lose(Cause.NOT_HELIOS)
+    assert driver.connection.deadline_ns == driver.now_ns + POLL_INTERVALS_S[STATUS] * NS

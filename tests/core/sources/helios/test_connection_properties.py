@@ -44,7 +44,7 @@ from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscrib
 from helios_desktop.core.sources.helios.timers import FIRST_LIMIT_PAUSE_S, MIN_INTERVAL_S, MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from tests.examples import IS_FUZZING
+from tests.support.examples import IS_FUZZING
 
 ENDS: Final = frozenset({Phase.IDLE, Phase.REJECTED, Phase.CLOSED})
 CLOSED: Final = [Cause.SERVER_CLOSED, Cause.LOGIN_EXPIRED, Cause.REVOKED, Cause.TOO_SLOW, Cause.TOO_MANY]

@@ -26,21 +26,21 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from tests.core.sources.helios.connection_driver import ConnectionBench
+from tests.core.sources.helios.connection_driver import ConnectionDriver
 
 PLACE = ResumeCursor("0123456789abcdef", 42)
 
 
-def end(bench: ConnectionBench, cause: Cause = Cause.SERVER_CLOSED, last: ResumeCursor | None = None) -> list[Effect]:
+def end(driver: ConnectionDriver, cause: Cause = Cause.SERVER_CLOSED, last: ResumeCursor | None = None) -> list[Effect]:
     """Close the socket; `last` is the position of its last message."""
-    return bench.give(SocketClosed(bench.connection.epoch, Failure(cause, "said so"), last))
+    return driver.give(SocketClosed(driver.connection.epoch, Failure(cause, "said so"), last))
 
 
-def log_in(bench: ConnectionBench, effects: list[Effect]) -> list[Effect]:
+def log_in(driver: ConnectionDriver, effects: list[Effect]) -> list[Effect]:
     """Answer the only effect, which must be a login."""
     [call] = effects
     assert isinstance(call, LogIn)
-    return bench.give(TokenReceived(call.number, LoginAnswer("another", expires_in=900)))
+    return driver.give(TokenReceived(call.number, LoginAnswer("another", expires_in=900)))
 
 
 def test_resume_cursor_is_boot_and_number_of_a_message() -> None:
@@ -78,186 +78,186 @@ def test_invalid_messages_have_no_resume_cursor(text: str) -> None:
 
 
 def test_next_socket_resumes_after_the_last_message() -> None:
-    bench = ConnectionBench(token="given")
-    assert bench.give(Connect()) == [OpenSocket(1, "given")]
-    bench.open()
-    end(bench, last=PLACE)
-    assert bench.wake() == [OpenSocket(2, "given", PLACE)]
+    driver = ConnectionDriver(token="given")
+    assert driver.give(Connect()) == [OpenSocket(1, "given")]
+    driver.open()
+    end(driver, last=PLACE)
+    assert driver.wake() == [OpenSocket(2, "given", PLACE)]
 
 
 def test_gateway_without_message_numbers_is_not_asked_to_resume() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench)
-    assert bench.wake() == [OpenSocket(2, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver)
+    assert driver.wake() == [OpenSocket(2, "given")]
 
 
 def test_socket_without_messages_keeps_the_resume_cursor() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench, last=PLACE)
-    bench.wake()
-    end(bench, Cause.REFUSED)
-    assert bench.wake() == [OpenSocket(3, "given", PLACE)]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver, last=PLACE)
+    driver.wake()
+    end(driver, Cause.REFUSED)
+    assert driver.wake() == [OpenSocket(3, "given", PLACE)]
 
 
 def test_resume_cursor_is_dropped_if_the_next_gateway_has_no_numbers() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench, last=PLACE)
-    bench.wake()
-    bench.open()
-    end(bench)
-    assert bench.wake() == [OpenSocket(3, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver, last=PLACE)
+    driver.wake()
+    driver.open()
+    end(driver)
+    assert driver.wake() == [OpenSocket(3, "given")]
 
 
 def test_resume_cursor_is_dropped_if_the_server_is_not_a_gateway() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench, last=PLACE)
-    bench.wake()
-    bench.lose_for_good(Cause.NOT_HELIOS)
-    assert bench.wake() == [OpenSocket(3, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver, last=PLACE)
+    driver.wake()
+    driver.lose_for_good(Cause.NOT_HELIOS)
+    assert driver.wake() == [OpenSocket(3, "given")]
 
 
 def test_changed_subscription_drops_the_resume_cursor() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench, last=PLACE)
-    bench.give(SetSubscription(ALL_TOPICS))
-    assert bench.wake() == [OpenSocket(2, "given", PLACE)]
-    end(bench, Cause.REFUSED)
-    bench.give(SetSubscription(frozenset({Topic.STATUS})))
-    assert bench.wake() == [OpenSocket(3, "given")]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver, last=PLACE)
+    driver.give(SetSubscription(ALL_TOPICS))
+    assert driver.wake() == [OpenSocket(2, "given", PLACE)]
+    end(driver, Cause.REFUSED)
+    driver.give(SetSubscription(frozenset({Topic.STATUS})))
+    assert driver.wake() == [OpenSocket(3, "given")]
 
 
 def test_expired_session_is_renewed_by_login_and_resumed() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    wanted = end(bench, Cause.LOGIN_EXPIRED, PLACE)
-    assert (bench.last.phase, bench.last.detail) == (Phase.AUTHENTICATING, "said so")
-    assert log_in(bench, wanted) == [OpenSocket(2, "another", PLACE)]
-    assert bench.last.phase is Phase.CONNECTING
-    bench.open()
+    driver = ConnectionDriver()
+    driver.go_live()
+    wanted = end(driver, Cause.LOGIN_EXPIRED, PLACE)
+    assert (driver.last.phase, driver.last.detail) == (Phase.AUTHENTICATING, "said so")
+    assert log_in(driver, wanted) == [OpenSocket(2, "another", PLACE)]
+    assert driver.last.phase is Phase.CONNECTING
+    driver.open()
 
 
 def test_repeatedly_expired_sessions_are_retried_with_backoff() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    log_in(bench, end(bench, Cause.LOGIN_EXPIRED))
+    driver = ConnectionDriver()
+    driver.go_live()
+    log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     for attempt in range(1, 6):
-        bench.open()
-        assert end(bench, Cause.LOGIN_EXPIRED) == []
-        assert (bench.last.phase, bench.last.cause, bench.last.attempt) == (
+        driver.open()
+        assert end(driver, Cause.LOGIN_EXPIRED) == []
+        assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (
             Phase.BACKOFF, Cause.LOGIN_EXPIRED, attempt,
         )  # fmt: skip
-        log_in(bench, bench.wake())
+        log_in(driver, driver.wake())
 
 
 def test_session_that_expires_before_any_message_is_retried_with_backoff() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    bench.live_for(STABLE_S)
-    log_in(bench, end(bench, Cause.LOGIN_EXPIRED))
-    assert end(bench, Cause.LOGIN_EXPIRED) == []
-    assert bench.last.phase is Phase.BACKOFF
+    driver = ConnectionDriver()
+    driver.go_live()
+    driver.live_for(STABLE_S)
+    log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
+    assert end(driver, Cause.LOGIN_EXPIRED) == []
+    assert driver.last.phase is Phase.BACKOFF
 
 
 def test_expired_session_is_renewed_immediately_after_a_stable_connection() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
+    driver = ConnectionDriver()
+    driver.go_live()
     for _ in range(3):
-        bench.live_for(STABLE_S)
-        log_in(bench, end(bench, Cause.LOGIN_EXPIRED))
-        bench.open()
-    assert Phase.BACKOFF not in [change.phase for change in bench.changes]
+        driver.live_for(STABLE_S)
+        log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
+        driver.open()
+    assert Phase.BACKOFF not in [change.phase for change in driver.changes]
 
 
 def test_rejected_new_token_after_an_expired_session_needs_the_user() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    log_in(bench, end(bench, Cause.LOGIN_EXPIRED))
-    end(bench, Cause.BAD_CREDENTIALS)
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver = ConnectionDriver()
+    driver.go_live()
+    log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
+    end(driver, Cause.BAD_CREDENTIALS)
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    [call] = end(bench, Cause.LOGIN_EXPIRED)
+    driver = ConnectionDriver()
+    driver.go_live()
+    [call] = end(driver, Cause.LOGIN_EXPIRED)
     assert isinstance(call, LogIn)
-    bench.give(LoginFailed(call.number, Failure(Cause.BAD_CREDENTIALS)))
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver.give(LoginFailed(call.number, Failure(Cause.BAD_CREDENTIALS)))
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_expired_given_token_needs_the_user() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    assert end(bench, Cause.LOGIN_EXPIRED) == []
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.LOGIN_EXPIRED)
-    assert bench.connection.deadline_ns is None
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    assert end(driver, Cause.LOGIN_EXPIRED) == []
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.LOGIN_EXPIRED)
+    assert driver.connection.deadline_ns is None
 
 
 def test_revoked_session_needs_the_user_and_a_new_login() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    assert end(bench, Cause.REVOKED, PLACE) == []
-    assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.REVOKED)
-    assert bench.connection.deadline_ns is None
-    assert log_in(bench, bench.give(Connect())) == [OpenSocket(2, "another", PLACE)]
+    driver = ConnectionDriver()
+    driver.go_live()
+    assert end(driver, Cause.REVOKED, PLACE) == []
+    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.REVOKED)
+    assert driver.connection.deadline_ns is None
+    assert log_in(driver, driver.give(Connect())) == [OpenSocket(2, "another", PLACE)]
 
 
 def test_session_revoked_during_a_suspension_needs_the_user() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    bench.now_ns += int(2 * SUSPENDED_S * NS)
-    end(bench, Cause.REVOKED)
-    assert bench.last.phase is Phase.REJECTED
+    driver = ConnectionDriver()
+    driver.go_live()
+    driver.now_ns += int(2 * SUSPENDED_S * NS)
+    end(driver, Cause.REVOKED)
+    assert driver.last.phase is Phase.REJECTED
 
 
 def test_connection_closed_for_slowness_is_retried() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    assert end(bench, Cause.TOO_SLOW, PLACE) == []
-    assert (bench.last.phase, bench.last.cause, bench.last.attempt) == (Phase.BACKOFF, Cause.TOO_SLOW, 1)
-    assert bench.last.retry_at_ns is not None
-    assert bench.last.retry_at_ns - bench.now_ns <= 2 * NS
-    assert bench.wake() == [OpenSocket(2, "given", PLACE)]
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    assert end(driver, Cause.TOO_SLOW, PLACE) == []
+    assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, Cause.TOO_SLOW, 1)
+    assert driver.last.retry_at_ns is not None
+    assert driver.last.retry_at_ns - driver.now_ns <= 2 * NS
+    assert driver.wake() == [OpenSocket(2, "given", PLACE)]
 
 
 @pytest.mark.parametrize("seed", range(20))
 def test_connection_closed_for_the_rate_limit_is_retried_after_a_long_backoff(seed: int) -> None:
-    bench = ConnectionBench(token="given", seed=seed)
-    bench.go_live()
-    assert end(bench, Cause.TOO_MANY) == []
-    assert bench.last.retry_at_ns is not None
-    assert MAX_BACKOFF_S / 2 <= (bench.last.retry_at_ns - bench.now_ns) / NS <= MAX_BACKOFF_S
-    assert bench.wake() == [OpenSocket(2, "given")]
-    bench.open()
-    end(bench, Cause.TOO_MANY)
-    assert bench.last.attempt == 2
+    driver = ConnectionDriver(token="given", seed=seed)
+    driver.go_live()
+    assert end(driver, Cause.TOO_MANY) == []
+    assert driver.last.retry_at_ns is not None
+    assert MAX_BACKOFF_S / 2 <= (driver.last.retry_at_ns - driver.now_ns) / NS <= MAX_BACKOFF_S
+    assert driver.wake() == [OpenSocket(2, "given")]
+    driver.open()
+    end(driver, Cause.TOO_MANY)
+    assert driver.last.attempt == 2
 
 
 def test_close_code_of_an_unwanted_socket_is_ignored() -> None:
-    bench = ConnectionBench()
-    bench.go_live()
-    bench.now_ns += 60 * NS
-    assert CloseSocket(1) in bench.wake()
-    assert bench.last.phase is Phase.BACKOFF
-    count = len(bench.changes)
-    assert end(bench, Cause.REVOKED, PLACE) == []
-    assert len(bench.changes) == count
+    driver = ConnectionDriver()
+    driver.go_live()
+    driver.now_ns += 60 * NS
+    assert CloseSocket(1) in driver.wake()
+    assert driver.last.phase is Phase.BACKOFF
+    count = len(driver.changes)
+    assert end(driver, Cause.REVOKED, PLACE) == []
+    assert len(driver.changes) == count
 
 
 def test_unwanted_socket_without_messages_keeps_the_resume_cursor() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    end(bench, last=PLACE)
-    assert bench.wake() == [OpenSocket(2, "given", PLACE)]
-    bench.give(Disconnect())
-    bench.give(SocketOpened(2))
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    end(driver, last=PLACE)
+    assert driver.wake() == [OpenSocket(2, "given", PLACE)]
+    driver.give(Disconnect())
+    driver.give(SocketOpened(2))
     # The frame is dropped because the socket is unwanted, so it does not change the resume cursor.
-    bench.give(FirstFrame(2))
-    assert not bench.connection.accept_frame(2, bench.now_ns)
-    bench.give(SocketClosed(2, Failure(Cause.SERVER_CLOSED), None))
-    assert bench.give(Connect()) == [OpenSocket(3, "given", PLACE)]
+    driver.give(FirstFrame(2))
+    assert not driver.connection.accept_frame(2, driver.now_ns)
+    driver.give(SocketClosed(2, Failure(Cause.SERVER_CLOSED), None))
+    assert driver.give(Connect()) == [OpenSocket(3, "given", PLACE)]

@@ -8,139 +8,139 @@ from helios_desktop.core.sources.helios.connection_io import CloseSocket, Connec
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
-from tests.core.sources.helios.connection_driver import ConnectionBench
+from tests.core.sources.helios.connection_driver import ConnectionDriver
 
 
 def test_live_connection_sends_pings_at_their_interval() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
     for _ in range(5):
-        before_ns = bench.now_ns
-        bench.connection.accept_frame(1, bench.now_ns)
-        assert bench.wake() == [Send(1, PING_FRAME)]
-        assert bench.now_ns - before_ns == PING_INTERVAL_S * NS
+        before_ns = driver.now_ns
+        driver.connection.accept_frame(1, driver.now_ns)
+        assert driver.wake() == [Send(1, PING_FRAME)]
+        assert driver.now_ns - before_ns == PING_INTERVAL_S * NS
 
 
 def test_receive_timeout_closes_the_socket_after_unanswered_pings() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    last_report_ns = bench.now_ns
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    last_report_ns = driver.now_ns
     pings = 0
-    while (effects := bench.wake()) == [Send(1, PING_FRAME)]:
+    while (effects := driver.wake()) == [Send(1, PING_FRAME)]:
         pings += 1
     assert effects == [CloseSocket(1)]
     assert pings == 2
-    assert bench.now_ns - last_report_ns == RECEIVE_TIMEOUT_S * NS
-    assert (bench.last.phase, bench.last.cause) == (Phase.BACKOFF, Cause.SILENT)
+    assert driver.now_ns - last_report_ns == RECEIVE_TIMEOUT_S * NS
+    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SILENT)
 
 
 def test_any_frame_restarts_the_receive_timeout() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
     for _ in range(20):
-        bench.now_ns += int(PING_INTERVAL_S * NS)
-        assert bench.connection.accept_frame(1, bench.now_ns)
-        assert bench.give(Wake()) == [Send(1, PING_FRAME)]
+        driver.now_ns += int(PING_INTERVAL_S * NS)
+        assert driver.connection.accept_frame(1, driver.now_ns)
+        assert driver.give(Wake()) == [Send(1, PING_FRAME)]
 
 
 def test_socket_without_any_frame_times_out() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1))
-    while bench.connection.phase is Phase.SYNCING:
-        bench.wake()
-    assert bench.last.cause is Cause.HUB_NOT_RUNNING
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1))
+    while driver.connection.phase is Phase.SYNCING:
+        driver.wake()
+    assert driver.last.cause is Cause.HUB_NOT_RUNNING
 
 
 def test_timeout_after_the_first_frame_is_not_a_stopped_hub() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1))
-    bench.give(FirstFrame(1), after_s=3)
-    while bench.connection.phase is Phase.LIVE:
-        bench.wake()
-    assert bench.last.cause is Cause.SILENT
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1))
+    driver.give(FirstFrame(1), after_s=3)
+    while driver.connection.phase is Phase.LIVE:
+        driver.wake()
+    assert driver.last.cause is Cause.SILENT
 
 
 def test_timeout_after_a_suspension_has_its_own_cause() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.live_for(7)
-    assert bench.give(Wake(), after_s=SUSPENDED_S) == [CloseSocket(1)]
-    assert (bench.last.phase, bench.last.cause) == (Phase.BACKOFF, Cause.SLEPT)
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.live_for(7)
+    assert driver.give(Wake(), after_s=SUSPENDED_S) == [CloseSocket(1)]
+    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SLEPT)
 
 
 def test_timeout_after_a_suspension_is_not_a_stopped_hub() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1))
-    bench.give(Wake(), after_s=3600)
-    assert bench.last.cause is Cause.SLEPT
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1))
+    driver.give(Wake(), after_s=3600)
+    assert driver.last.cause is Cause.SLEPT
 
 
 def test_short_pause_is_not_a_suspension() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.give(Wake(), after_s=SUSPENDED_S - 1)
-    assert bench.last.cause is Cause.SILENT
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.give(Wake(), after_s=SUSPENDED_S - 1)
+    assert driver.last.cause is Cause.SILENT
 
 
 def test_suspension_is_retried_soon_and_is_not_a_failed_attempt() -> None:
     for seed in range(50):
-        bench = ConnectionBench(token="given", seed=seed)
-        bench.give(Connect())
+        driver = ConnectionDriver(token="given", seed=seed)
+        driver.give(Connect())
         for _ in range(6):
-            bench.lose(Cause.REFUSED)
-            bench.wake()
-        bench.open()
-        bench.give(Wake(), after_s=SUSPENDED_S)
-        assert bench.last.attempt == 6
-        assert bench.last.retry_at_ns is not None
-        assert FIRST_BACKOFF_S <= (bench.last.retry_at_ns - bench.now_ns) / NS <= 2
+            driver.lose(Cause.REFUSED)
+            driver.wake()
+        driver.open()
+        driver.give(Wake(), after_s=SUSPENDED_S)
+        assert driver.last.attempt == 6
+        assert driver.last.retry_at_ns is not None
+        assert FIRST_BACKOFF_S <= (driver.last.retry_at_ns - driver.now_ns) / NS <= 2
 
 
 def test_buffered_frames_keep_the_socket_after_a_suspension() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.now_ns += int(SUSPENDED_S * NS)
-    assert bench.connection.accept_frame(1, bench.now_ns)
-    assert bench.give(Wake()) == [Send(1, PING_FRAME)]
-    assert bench.connection.phase is Phase.LIVE
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.now_ns += int(SUSPENDED_S * NS)
+    assert driver.connection.accept_frame(1, driver.now_ns)
+    assert driver.give(Wake()) == [Send(1, PING_FRAME)]
+    assert driver.connection.phase is Phase.LIVE
 
 
 def test_timeout_after_buffered_frames_is_still_caused_by_the_suspension() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.now_ns += 3600 * NS
-    assert bench.connection.accept_frame(1, bench.now_ns)
-    while bench.connection.phase is Phase.LIVE:
-        bench.wake()
-    assert bench.last.cause is Cause.SLEPT
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.now_ns += 3600 * NS
+    assert driver.connection.accept_frame(1, driver.now_ns)
+    while driver.connection.phase is Phase.LIVE:
+        driver.wake()
+    assert driver.last.cause is Cause.SLEPT
 
 
 def test_later_timeout_is_not_caused_by_an_earlier_suspension() -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
     for pause_s in (3600, BUFFERED_S):
-        bench.now_ns += int(pause_s * NS)
-        assert bench.connection.accept_frame(1, bench.now_ns)
-    while bench.connection.phase is Phase.LIVE:
-        bench.wake()
-    assert bench.last.cause is Cause.SILENT
+        driver.now_ns += int(pause_s * NS)
+        assert driver.connection.accept_frame(1, driver.now_ns)
+    while driver.connection.phase is Phase.LIVE:
+        driver.wake()
+    assert driver.last.cause is Cause.SILENT
 
 
 @pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.TLS])
 def test_socket_closed_during_a_suspension_has_that_cause(cause: Cause) -> None:
-    bench = ConnectionBench(token="given")
-    bench.go_live()
-    bench.now_ns += 3600 * NS
-    bench.lose(cause, "closed without a word")
-    assert (bench.last.cause, bench.last.detail) == (Cause.SLEPT, "closed without a word")
+    driver = ConnectionDriver(token="given")
+    driver.go_live()
+    driver.now_ns += 3600 * NS
+    driver.lose(cause, "closed without a word")
+    assert (driver.last.cause, driver.last.detail) == (Cause.SLEPT, "closed without a word")
 
 
 def test_slow_websocket_handshake_is_not_a_suspension() -> None:
-    bench = ConnectionBench(token="given")
-    bench.give(Connect())
-    bench.give(SocketOpened(1), after_s=SUSPENDED_S)
-    bench.lose()
-    assert bench.last.cause is Cause.SERVER_CLOSED
+    driver = ConnectionDriver(token="given")
+    driver.give(Connect())
+    driver.give(SocketOpened(1), after_s=SUSPENDED_S)
+    driver.lose()
+    assert driver.last.cause is Cause.SERVER_CLOSED

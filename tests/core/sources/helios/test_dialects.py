@@ -31,7 +31,7 @@ from helios_desktop.core.model.messages import (
     UptimeStatistics,
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
-from tests.core.sources.helios.captured import captured_data, captured_frames
+from tests.support.captured_frames import captured_data, captured_frames
 
 WRONG: list[Any] = [None, {}, [], "x", 5, True, [[]], [None]]
 """Values that can be in the place of a part."""

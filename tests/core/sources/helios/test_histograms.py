@@ -10,7 +10,7 @@ from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE, RestCall
 from helios_desktop.core.sources.helios.timers import PollScheduler
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
-from tests.qt.real_cluster import RealCluster
+from tests.support.captured_cluster import RealCluster
 
 
 async def test_histogram_is_requested_by_its_escaped_name() -> None:
@@ -36,18 +36,18 @@ def test_four_histograms_take_turns_although_they_are_not_found() -> None:
 def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
     cluster = RealCluster()
     cluster.open()
-    story, metric = cluster.story, {"name": "put_s", "type": "histogram", "value": 2}
-    name = next(iter(story.monitor.state.observers))
+    fake, metric = cluster.fake, {"name": "put_s", "type": "histogram", "value": 2}
+    name = next(iter(fake.monitor.state.observers))
     for observations in ([0.25, 1.5], [2]):
         cluster.run(30)
-        story.frame(name, "custom_metrics", {"put_s": metric})
-        observer = story.monitor.state.observers[name]
-        assert CustomMetrics in messages_to_poll(story.monitor.state, observer, story.now_ns)
+        fake.frame(name, "custom_metrics", {"put_s": metric})
+        observer = fake.monitor.state.observers[name]
+        assert CustomMetrics in messages_to_poll(fake.monitor.state, observer, fake.now_ns)
         assert histograms_of(observer) == ("put_s",)
         text = json.dumps(metric | {"observations": observations})
-        story.see(Observation(name, 1, story.now_ns, Kind.REST, text, f"{HISTOGRAM_SOURCE}put_s", 200))
-        assert story.monitor.state.observers[name].report.metrics is observer.report.metrics
-    series = story.monitor.series.get(SeriesKey("mean", "put_s", "value", name))
+        fake.see(Observation(name, 1, fake.now_ns, Kind.REST, text, f"{HISTOGRAM_SOURCE}put_s", 200))
+        assert fake.monitor.state.observers[name].report.metrics is observer.report.metrics
+    series = fake.monitor.series.get(SeriesKey("mean", "put_s", "value", name))
     assert series is not None
     assert (series.values.tolist(), series.breaks_s.tolist()) == ([0.875, 2], [])
 

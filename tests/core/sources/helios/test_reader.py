@@ -12,7 +12,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.reader import MAX_REMEMBERED_PUSHES
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, three_live, types
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
 
 STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"
 
@@ -21,70 +21,70 @@ def stamp(second: int, nanosecond: int = 1) -> str:
     return STAMP.format(second, nanosecond)
 
 
-def one_live() -> Scene:
-    scene = Scene()
-    scene.live("node1")
-    return scene
+def one_live() -> FoldDriver:
+    driver = FoldDriver()
+    driver.live("node1")
+    return driver
 
 
-def ledger(scene: Scene, observer: str = "node1") -> MessageCounters:
-    return scene.observer(observer).traffic.counters
+def ledger(driver: FoldDriver, observer: str = "node1") -> MessageCounters:
+    return driver.observer(observer).traffic.counters
 
 
 def test_stale_status_is_an_event_but_not_applied() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
-    events = scene.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
+    events = driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
     assert [event.type for event in events] == ["status_update"]
-    assert (scene.state.health.leader, scene.state.term, scene.commit_index) == ("node1", 6, 100)
-    assert ledger(scene).out_of_order == 1
+    assert (driver.state.health.leader, driver.state.term, driver.commit_index) == ("node1", 6, 100)
+    assert ledger(driver).out_of_order == 1
 
 
 def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
-    scene.wait(5)
-    scene.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
-    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
+    driver.wait(5)
+    driver.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
+    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
 
 
 def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
-    scene = one_live()
+    driver = one_live()
     reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
-    scene.frame("node1", "status", reported, timestamp=stamp(50))
-    scene.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
-    assert (scene.commit_index, ledger(scene).out_of_order) == (100, 1)
+    driver.frame("node1", "status", reported, timestamp=stamp(50))
+    driver.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
+    assert (driver.commit_index, ledger(driver).out_of_order) == (100, 1)
     for beat in range(3):
-        scene.wait(5)
-        scene.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
-    assert (scene.commit_index, scene.observer("node1").freshness.is_stale) == (112, False)
+        driver.wait(5)
+        driver.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
+    assert (driver.commit_index, driver.observer("node1").freshness.is_stale) == (112, False)
 
 
 def test_server_clock_can_differ_after_a_reconnect() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
-    scene.live("node1")
-    scene.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
-    assert (scene.commit_index, ledger(scene).out_of_order) == (110, 0)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
+    driver.live("node1")
+    driver.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
+    assert (driver.commit_index, ledger(driver).out_of_order) == (110, 0)
 
 
 def test_sequence_numbers_have_priority_over_timestamps() -> None:
-    scene = one_live()
+    driver = one_live()
     reported = {"node_id": "node1", "state": "Leader", "term": 6}
-    scene.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
-    scene.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
-    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+    driver.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
+    driver.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
+    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
 
 
 def test_stale_role_change_is_an_event_but_not_applied() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 5}
-    events = scene.frame("node1", "state_change", change, timestamp=stamp(8))
+    events = driver.frame("node1", "state_change", change, timestamp=stamp(8))
     assert types(events) == ["state_change"]
-    role = scene.observer("node1").report.role
+    role = driver.observer("node1").report.role
     assert role is not None
-    assert (role.value, scene.state.health.leader) == (Role.LEADER, "node1")
+    assert (role.value, driver.state.health.leader) == (Role.LEADER, "node1")
 
 
 @pytest.mark.parametrize(
@@ -95,108 +95,108 @@ def test_stale_role_change_is_an_event_but_not_applied() -> None:
     ],
 )
 def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: str) -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
-    scene.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
-    assert (scene.commit_index, ledger(scene).out_of_order) == (100, 1)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
+    driver.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
+    assert (driver.commit_index, ledger(driver).out_of_order) == (100, 1)
 
 
 @pytest.mark.parametrize("timestamp", [stamp(11), ""])
 def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str) -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
-    scene.frame("node1", "state_change", change, timestamp=timestamp)
-    assert (scene.state.health.leader, ledger(scene).out_of_order) == (None, 0)
+    driver.frame("node1", "state_change", change, timestamp=timestamp)
+    assert (driver.state.health.leader, ledger(driver).out_of_order) == (None, 0)
 
 
 @pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
 def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
-    scene.wait(seconds)
-    scene.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
-    assert ledger(scene).out_of_order == late
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    driver.wait(seconds)
+    driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
+    assert ledger(driver).out_of_order == late
 
 
 def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, timestamp=stamp(59))
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, timestamp=stamp(59))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
-    scene.frame("node1", "state_change", change, timestamp=stamp(0))
-    assert (scene.state.health.leader, ledger(scene).out_of_order) == (None, 0)
+    driver.frame("node1", "state_change", change, timestamp=stamp(0))
+    assert (driver.state.health.leader, ledger(driver).out_of_order) == (None, 0)
 
 
 def test_same_change_can_repeat_if_timestamps_have_only_seconds() -> None:
-    scene = three_live()
+    driver = three_live()
     for event in ("added", "removed", "added"):
         change = {"event": event, "peer_id": "node4", "address": ""}
-        scene.frame("node1", "peer_change", change, timestamp="2026-11-23T08:00:01Z")
-    assert "node4" in scene.state.members
-    assert ledger(scene).out_of_order == 0
+        driver.frame("node1", "peer_change", change, timestamp="2026-11-23T08:00:01Z")
+    assert "node4" in driver.state.members
+    assert ledger(driver).out_of_order == 0
 
 
 def test_duplicate_push_is_one_event() -> None:
-    scene = three_live()
+    driver = three_live()
     change = {"event": "added", "peer_id": "node4", "address": ""}
-    assert scene.frame("node1", "peer_change", change, timestamp=stamp(1)) != ()
-    scene.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4"}, timestamp=stamp(2))
-    assert scene.frame("node1", "peer_change", change, timestamp=stamp(1)) == ()
-    assert "node4" not in scene.state.members
-    assert ledger(scene).out_of_order == 1
+    assert driver.frame("node1", "peer_change", change, timestamp=stamp(1)) != ()
+    driver.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4"}, timestamp=stamp(2))
+    assert driver.frame("node1", "peer_change", change, timestamp=stamp(1)) == ()
+    assert "node4" not in driver.state.members
+    assert ledger(driver).out_of_order == 1
 
 
 def test_duplicate_pushes_are_detected_up_to_a_limit() -> None:
-    scene = one_live()
+    driver = one_live()
     changes = [
         {"old_state": "", "new_state": role, "term": 2} for role in ("Candidate", "Leader") * MAX_REMEMBERED_PUSHES
     ]
     for second, change in enumerate(changes[: MAX_REMEMBERED_PUSHES + 1]):
-        scene.frame("node1", "state_change", change, timestamp=stamp(second))
-    assert scene.frame("node1", "state_change", changes[1], timestamp=stamp(1)) == ()
-    assert scene.frame("node1", "state_change", changes[0], timestamp=stamp(0)) != ()
+        driver.frame("node1", "state_change", change, timestamp=stamp(second))
+    assert driver.frame("node1", "state_change", changes[1], timestamp=stamp(1)) == ()
+    assert driver.frame("node1", "state_change", changes[0], timestamp=stamp(0)) != ()
 
 
 def test_missed_statuses_are_estimated_only_for_go_gateways() -> None:
-    scene = three_live()
-    scene.live("gw:8443")
+    driver = three_live()
+    driver.live("gw:8443")
     for seconds in (5, 5, 15, 6):
-        scene.wait(seconds)
-        scene.real_status("gw:8443", node="node9")
-        scene.beat()
-    assert ledger(scene, "gw:8443").missed_statuses == 2
-    assert ledger(scene).missed_statuses == 0
+        driver.wait(seconds)
+        driver.real_status("gw:8443", node="node9")
+        driver.beat()
+    assert ledger(driver, "gw:8443").missed_statuses == 2
+    assert ledger(driver).missed_statuses == 0
 
 
 @pytest.mark.parametrize("how", ["topic off", "another socket"])
 def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
-    scene = Scene()
-    scene.live("gw:8443")
-    scene.real_status("gw:8443", node="node9")
+    driver = FoldDriver()
+    driver.live("gw:8443")
+    driver.real_status("gw:8443", node="node9")
     if how == "topic off":
         for topics in (frozenset(Topic) - {Topic.STATUS}, frozenset(Topic)):
-            scene.wait(15)
-            scene.text("gw:8443", subscribe_frame(topics), Kind.SENT)
+            driver.wait(15)
+            driver.text("gw:8443", subscribe_frame(topics), Kind.SENT)
     else:
-        scene.wait(30)
-        scene.live("gw:8443")
-    scene.real_status("gw:8443", node="node9")
-    assert ledger(scene, "gw:8443").missed_statuses == 0
+        driver.wait(30)
+        driver.live("gw:8443")
+    driver.real_status("gw:8443", node="node9")
+    assert ledger(driver, "gw:8443").missed_statuses == 0
 
 
 def test_message_counters_count_types_responses_and_inferred_events() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Follower", 5)
-    scene.real_status("node1", "Candidate", 6)
-    scene.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
-    scene.frame("node1", "hello", {})
-    scene.frame("node1", "pong", None)
-    scene.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": "near"}})
-    scene.real_status("node1", "Candidate", 6, cluster_health={"healthy_peers": "many"})
-    scene.text("node1", "{not json")
-    scene.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 5})
-    scene.rest("node1", RestCall.LATENCY, "Rate limit exceeded\n", status=429)
-    book = ledger(scene)
+    driver = one_live()
+    driver.real_status("node1", "Follower", 5)
+    driver.real_status("node1", "Candidate", 6)
+    driver.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    driver.frame("node1", "hello", {})
+    driver.frame("node1", "pong", None)
+    driver.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": "near"}})
+    driver.real_status("node1", "Candidate", 6, cluster_health={"healthy_peers": "many"})
+    driver.text("node1", "{not json")
+    driver.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 5})
+    driver.rest("node1", RestCall.LATENCY, "Rate limit exceeded\n", status=429)
+    book = ledger(driver)
     assert book.by_type == {
         "status_update": 3,
         "state_change": 1,
@@ -211,130 +211,130 @@ def test_message_counters_count_types_responses_and_inferred_events() -> None:
 
 
 def test_only_pushable_events_count_as_inferred() -> None:
-    scene = one_live()
+    driver = one_live()
     concluded = []
     for state, term in (("Follower", 5), ("Candidate", 6), ("Follower", 6), ("Follower", 7)):
-        scene.real_status("node1", state, term)
-        concluded.append(ledger(scene).inferred)
+        driver.real_status("node1", state, term)
+        concluded.append(ledger(driver).inferred)
     assert concluded == [0, 1, 2, 2]
 
 
 def test_many_message_types_are_counted_as_other() -> None:
-    scene = one_live()
+    driver = one_live()
     for number in range(3 * MAX_MESSAGE_TYPES):
-        scene.frame("node1", f"type-{number}", {})
-    book = ledger(scene)
+        driver.frame("node1", f"type-{number}", {})
+    book = ledger(driver)
     assert len(book.by_type) <= MAX_MESSAGE_TYPES + 1
     assert sum(book.by_type.values()) == book.unknown == 3 * MAX_MESSAGE_TYPES
 
 
 def test_missing_ticks_mean_a_suspended_monitor() -> None:
-    scene = three_live()
-    scene.wait(2)
-    scene.now_ns += 3_600 * NS
+    driver = three_live()
+    driver.wait(2)
+    driver.now_ns += 3_600 * NS
     # No status timeouts: it was this machine that was asleep.
-    (slept,) = scene.wait(1)
+    (slept,) = driver.wait(1)
     assert (slept.type, slept.node) == ("monitor_suspended", "")
-    assert slept.body == MonitorSuspended(scene.now_ns - 3_601 * NS, scene.now_ns)
-    assert slept.after_ns == scene.now_ns - 3_601 * NS
-    assert all(node.is_stale for node in scene.state.nodes.values())
+    assert slept.body == MonitorSuspended(driver.now_ns - 3_601 * NS, driver.now_ns)
+    assert slept.after_ns == driver.now_ns - 3_601 * NS
+    assert all(node.is_stale for node in driver.state.nodes.values())
 
 
 def test_stale_rest_status_is_counted_but_not_applied() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 120, uptime="1m42s")
-    scene.wait(1)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
+    driver.wait(1)
     late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
-    assert scene.rest("node1", RestCall.STATUS, late) == ()
-    assert (scene.state.health.leader, scene.commit_index, ledger(scene).out_of_order) == ("node1", 120, 1)
-    scene.wait(5)
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
-    assert scene.commit_index == 130
+    assert driver.rest("node1", RestCall.STATUS, late) == ()
+    assert (driver.state.health.leader, driver.commit_index, ledger(driver).out_of_order) == ("node1", 120, 1)
+    driver.wait(5)
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
+    assert driver.commit_index == 130
 
 
 def test_rest_response_does_not_hide_a_stale_status() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
-    scene.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
-    assert (scene.state.health.leader, ledger(scene).out_of_order) == ("node1", 1)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
+    driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
+    assert (driver.state.health.leader, ledger(driver).out_of_order) == ("node1", 1)
 
 
 def test_rest_status_of_the_same_second_is_applied() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, 120, uptime="1m42s")
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
-    assert (scene.commit_index, ledger(scene).out_of_order) == (125, 0)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
+    assert (driver.commit_index, ledger(driver).out_of_order) == (125, 0)
 
 
 def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Leader", 6, uptime="1m50s")
-    scene.live("node1")
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
-    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+    driver = one_live()
+    driver.real_status("node1", "Leader", 6, uptime="1m50s")
+    driver.live("node1")
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
+    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
 
 
 def test_lower_uptime_while_polling_is_one_restart() -> None:
-    scene = Scene()
-    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver = FoldDriver()
+    driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     reported = real_data("node1", "Follower", 3, 5, THREE)
     old = {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0}
     new = {"current_uptime_ms": 1_000, "total_sessions": 2, "total_crashes": 1}
-    scene.rest("node1", RestCall.STATUS, reported | {"uptime": "1m30s", "uptime_stats": old})
-    scene.wait(3)
-    assert types(scene.rest("node1", RestCall.UPTIME, new)) == ["node_restarted", "node_crashed"]
-    scene.wait(1)
-    assert scene.rest("node1", RestCall.STATUS, reported | {"uptime": "2s", "uptime_stats": new}) == ()
-    scene.wait(5)
+    driver.rest("node1", RestCall.STATUS, reported | {"uptime": "1m30s", "uptime_stats": old})
+    driver.wait(3)
+    assert types(driver.rest("node1", RestCall.UPTIME, new)) == ["node_restarted", "node_crashed"]
+    driver.wait(1)
+    assert driver.rest("node1", RestCall.STATUS, reported | {"uptime": "2s", "uptime_stats": new}) == ()
+    driver.wait(5)
     third = {"current_uptime_ms": 500, "total_sessions": 3, "total_crashes": 1}
-    again = scene.rest("node1", RestCall.STATUS, reported | {"uptime": "500ms", "uptime_stats": third})
+    again = driver.rest("node1", RestCall.STATUS, reported | {"uptime": "500ms", "uptime_stats": third})
     assert types(again) == ["node_restarted"]
 
 
 @pytest.mark.parametrize("phase", [Phase.SYNCING, Phase.BACKOFF])
 def test_status_becomes_stale_in_every_phase(phase: Phase) -> None:
-    scene = Scene()
-    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    scene.phase("node1", phase)
-    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
-    assert not scene.node("node1").is_stale
-    scene.wait(12)
-    assert scene.node("node1").is_stale
+    driver = FoldDriver()
+    driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    driver.phase("node1", phase)
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    assert not driver.node("node1").is_stale
+    driver.wait(12)
+    assert driver.node("node1").is_stale
 
 
-def last_status(scene: Scene) -> MemberStatus:
-    status = scene.observer("node1").report.status
+def last_status(driver: FoldDriver) -> MemberStatus:
+    status = driver.observer("node1").report.status
     assert status is not None
     return status.value
 
 
-def ping(scene: Scene, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
+def ping(driver: FoldDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
     """Ping a gateway whose clock is ahead, and which responds after half of the round trip."""
-    scene.text("node1", '{"type":"ping"}', Kind.SENT)
-    timestamp = format_timestamp(scene.now_ns + rtt_ns // 2 + ahead_ns, digits)
-    scene.now_ns += rtt_ns
-    scene.frame("node1", "pong", None, timestamp=timestamp)
+    driver.text("node1", '{"type":"ping"}', Kind.SENT)
+    timestamp = format_timestamp(driver.now_ns + rtt_ns // 2 + ahead_ns, digits)
+    driver.now_ns += rtt_ns
+    driver.frame("node1", "pong", None, timestamp=timestamp)
 
 
 @pytest.mark.parametrize(
     ("ahead_s", "digits", "shown_s"), [(0, 9, 0), (1, 9, 0), (60, 9, 58), (-60, 9, -58), (-60, 0, -57)]
 )
 def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
-    scene = one_live()
-    ping(scene, ahead_s * NS, 4 * NS, digits)
-    assert scene.observer("node1").traffic.clock_offset_ns == shown_s * NS
+    driver = one_live()
+    ping(driver, ahead_s * NS, 4 * NS, digits)
+    assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 30), (-3_600, 0)])
 def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
-    scene = one_live()
-    ping(scene, 60 * NS, 2 * NS)
-    scene.real_status("node1", timestamp=format_timestamp(scene.now_ns + (60 - delay_s) * NS))
-    after_ns = scene.now_ns - age_s * NS
-    assert (last_status(scene).after_ns, last_status(scene).at_ns) == (after_ns, scene.now_ns)
-    scene.wait(5)
-    changes = [event for event in scene.real_status("node1", "Candidate", 2) if event.type == "state_change"]
+    driver = one_live()
+    ping(driver, 60 * NS, 2 * NS)
+    driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + (60 - delay_s) * NS))
+    after_ns = driver.now_ns - age_s * NS
+    assert (last_status(driver).after_ns, last_status(driver).at_ns) == (after_ns, driver.now_ns)
+    driver.wait(5)
+    changes = [event for event in driver.real_status("node1", "Candidate", 2) if event.type == "state_change"]
     assert [event.after_ns for event in changes] == [after_ns]
 
 
@@ -343,24 +343,24 @@ def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age
     [("Follower", "node2", True), ("Follower", "", False), ("Follower", None, None), ("Candidate", "node2", False)],
 )
 def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None, has_leader: bool | None) -> None:
-    scene = one_live()
-    scene.status("node1", role, leader=leader)
-    assert last_status(scene).has_leader is has_leader
-    scene.real_status("node1")
-    assert last_status(scene).has_leader is None
+    driver = one_live()
+    driver.status("node1", role, leader=leader)
+    assert last_status(driver).has_leader is has_leader
+    driver.real_status("node1")
+    assert last_status(driver).has_leader is None
 
 
 def test_contacts_of_a_leader_are_by_our_clock() -> None:
-    scene = one_live()
-    scene.status("node1", "Leader")
+    driver = one_live()
+    driver.status("node1", "Leader")
     peers = latency(
-        peer("heard") | {"last_contact_unix": scene.now_ns // NS + 57},
+        peer("heard") | {"last_contact_unix": driver.now_ns // NS + 57},
         peer("never") | {"last_contact_unix": 0},
         peer("failing", reachable=False),
         peer("unproved"),
     )
-    scene.frame("node1", "latency", peers, timestamp=format_timestamp(scene.now_ns + 60 * NS))
-    contacts, contact_ns = scene.observer("node1").report.contacts, scene.now_ns - 3 * NS
+    driver.frame("node1", "latency", peers, timestamp=format_timestamp(driver.now_ns + 60 * NS))
+    contacts, contact_ns = driver.observer("node1").report.contacts, driver.now_ns - 3 * NS
     assert contacts is not None
     assert contacts.value == {
         "heard": Contact(contact_ns, contact_ns),
@@ -368,38 +368,38 @@ def test_contacts_of_a_leader_are_by_our_clock() -> None:
         "failing": Contact(is_failing=True),
         "unproved": Contact(),
     }
-    scene.status("node1", "Follower")
-    scene.frame("node1", "latency", peers)
-    assert scene.observer("node1").report.contacts is None
+    driver.status("node1", "Follower")
+    driver.frame("node1", "latency", peers)
+    assert driver.observer("node1").report.contacts is None
 
 
 def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
-    scene = one_live()
-    scene.real_status("node1", "Follower", 5)
-    change, *_others = scene.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
-    assert (change.body, scene.observer("node1").report.term) == (StateChange("Follower", "Leader", 0), None)
+    driver = one_live()
+    driver.real_status("node1", "Follower", 5)
+    change, *_others = driver.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
+    assert (change.body, driver.observer("node1").report.term) == (StateChange("Follower", "Leader", 0), None)
 
 
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
 def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: int, is_restart: bool) -> None:
-    scene = one_live()
-    scene.real_status("node1", uptime="10s")
-    last_ns = scene.now_ns
-    scene.wait(60)
-    scene.live("node1")
-    scene.real_status("node1", uptime=f"{uptime_s}s")
-    report = scene.observer("node1").report
+    driver = one_live()
+    driver.real_status("node1", uptime="10s")
+    last_ns = driver.now_ns
+    driver.wait(60)
+    driver.live("node1")
+    driver.real_status("node1", uptime=f"{uptime_s}s")
+    report = driver.observer("node1").report
     assert report.started_ns is not None
-    assert report.started_ns.value == scene.now_ns - uptime_s * NS
+    assert report.started_ns.value == driver.now_ns - uptime_s * NS
     expected = (Restart(last_ns, 10 * NS, uptime_s * NS), 1) if is_restart else (None, 2)
     assert (None if report.restart is None else report.restart.value, len(report.statuses)) == expected
 
 
 def test_statuses_from_before_a_stop_are_dropped() -> None:
-    scene = one_live()
-    scene.status("node1")
-    scene.frame("node1", "error", STOPPED)
-    assert scene.observer("node1").report.stopped is not None
-    scene.status("node1")
-    report = scene.observer("node1").report
-    assert (report.stopped, report.statuses) == (None, (last_status(scene),))
+    driver = one_live()
+    driver.status("node1")
+    driver.frame("node1", "error", STOPPED)
+    assert driver.observer("node1").report.stopped is not None
+    driver.status("node1")
+    report = driver.observer("node1").report
+    assert (report.stopped, report.statuses) == (None, (last_status(driver),))

@@ -82,8 +82,8 @@ async def test_first_login_refused_by_one_gateway_is_tried_at_others() -> None:
     refused = RefusedPasswords()
     strict, friendly = SmallGateway(), SmallGateway()
     strict.login_answers.append((401, "Invalid credentials\n"))
-    async with served(strict) as one, served(friendly) as other:
-        async with watched(one, refused=refused) as (watcher, _session):
+    async with served(strict) as first, served(friendly) as other:
+        async with watched(first, refused=refused) as (watcher, _session):
             await watcher.until_phase(Phase.REJECTED)
         async with watched(other, refused=refused) as (watcher, _session):
             await watcher.until_phase(Phase.LIVE)

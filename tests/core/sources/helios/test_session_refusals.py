@@ -17,7 +17,7 @@ from tests.core.sources.helios.small_gateway import (
     served,
     watched,
 )
-from tests.trust import trusting
+from tests.support.trust import trusting
 
 
 async def test_user_without_admin_role_is_rejected_with_the_gateways_message() -> None:

@@ -20,7 +20,7 @@ from tests.core.sources.helios.small_gateway import (
     watched,
 )
 from tests.core.sources.helios.test_handover import uptime
-from tests.guide_server import PASSWORD, USERNAME, guide_server
+from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 
 LOGIN = Credentials(USERNAME, PASSWORD)
 

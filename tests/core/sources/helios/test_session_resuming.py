@@ -30,7 +30,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.frames import close_frame, text_frame
 from tests.core.sources.helios.small_gateway import PASSWORD, SessionWatcher, SmallGateway, hold_dumbly, served, watched
-from tests.gateway.served import Clock
+from tests.support.gateway import Clock
 from tests.support.waiting import until
 
 BOOT = "0123456789abcdef"

@@ -21,9 +21,9 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
-from tests.core.sources.proxy import proxied
-from tests.systems import posix_files, variables_with_case
-from tests.trust import trusting
+from tests.support.proxy import proxied
+from tests.support.systems import posix_files, variables_with_case
+from tests.support.trust import trusting
 
 INTERNAL = "gw.raft.internal"
 PROXY_LOGIN = "ada:proxy-secret"

@@ -36,18 +36,18 @@ async def test_secrets_are_removed_from_all_that_is_not_ordinary_data(
     password: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("DEBUG", "helios_desktop")
-    said = f"ada:{password} tk-7 rf-8 failed"
+    sentence = f"ada:{password} tk-7 rf-8 failed"
     frames = [
-        frame("error", {"error": said}),
-        frame("error", {"error": "no", "request": json.dumps({"login": said})}),
-        frame("audit", {said: [said]}),
-        frame(said, None),
-        frame("status", said),
-        frame("status", {"node_id": "node1", "last_error": said}),
-        said,
-        frame("error", {"error": said + "x" * 100_000}),
+        frame("error", {"error": sentence}),
+        frame("error", {"error": "no", "request": json.dumps({"login": sentence})}),
+        frame("audit", {sentence: [sentence]}),
+        frame(sentence, None),
+        frame("status", sentence),
+        frame("status", {"node_id": "node1", "last_error": sentence}),
+        sentence,
+        frame("error", {"error": sentence + "x" * 100_000}),
     ]
-    watcher = await observe(password, *frames, close_reason=said)
+    watcher = await observe(password, *frames, close_reason=sentence)
     kept = "".join(observation.text for observation in watcher.seen) + caplog.text
     assert [secret for secret in ("Qz", "tk-7", "rf-8") if secret in kept] == []
     assert [text.count("ada:… … … failed") for text in watcher.texts(Kind.FRAME)] == [1, 1, 2, 1, 1, 1, 1, 1]

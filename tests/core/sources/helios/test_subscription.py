@@ -19,7 +19,7 @@ from helios_desktop.core.sources.helios.subscription import (
     decode_request,
     subscribe_frame,
 )
-from tests.core.model.documented import SERVER_MESSAGE_TYPES
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 
 
 @given(st.frozensets(st.sampled_from(Topic)))

@@ -25,7 +25,7 @@ ALL: Final = frozenset(RestCall)
 NONE: Final[frozenset[RestCall]] = frozenset()
 
 
-class _Bench:
+class _SchedulerDriver:
     """A scheduler, its clock, and the start of each request."""
 
     def __init__(self, wanted: frozenset[RestCall] = ALL) -> None:
@@ -61,81 +61,81 @@ def test_nothing_is_scheduled_without_polled_resources() -> None:
 
 
 def test_first_polls_are_spread_by_the_minimum_interval() -> None:
-    bench = _Bench()
+    driver = _SchedulerDriver()
     for _ in RestCall:
-        bench.answer()
-    assert [call for _, call in bench.starts] == list(RestCall)
-    assert [at_ns for at_ns, _ in bench.starts] == [int(MIN_INTERVAL_S * NS) * i for i in range(6)]
+        driver.answer()
+    assert [call for _, call in driver.starts] == list(RestCall)
+    assert [at_ns for at_ns, _ in driver.starts] == [int(MIN_INTERVAL_S * NS) * i for i in range(6)]
 
 
 def test_each_resource_is_polled_at_its_interval() -> None:
-    bench = _Bench()
-    while bench.now_ns < START_NS + 600 * NS:
-        bench.answer()
+    driver = _SchedulerDriver()
+    while driver.now_ns < START_NS + 600 * NS:
+        driver.answer()
     for call, period_s in POLL_INTERVALS_S.items():
-        starts_ns = [at_ns for at_ns, started in bench.starts if started is call]
+        starts_ns = [at_ns for at_ns, started in driver.starts if started is call]
         assert len(starts_ns) == pytest.approx(600 / period_s, rel=0.15)
         assert min(later - earlier for earlier, later in pairwise(starts_ns)) >= period_s * NS
 
 
 def test_only_one_request_is_in_progress() -> None:
-    bench = _Bench()
-    read = bench.start()
-    assert bench.scheduler.next_call(NONE) is None
-    assert bench.scheduler.soonest(RestCall.STATUS) is None
-    assert bench.scheduler.cancel() == CancelRead(read.number)
-    assert bench.scheduler.cancel() is None
-    assert bench.scheduler.next_call(NONE) is not None
+    driver = _SchedulerDriver()
+    read = driver.start()
+    assert driver.scheduler.next_call(NONE) is None
+    assert driver.scheduler.soonest(RestCall.STATUS) is None
+    assert driver.scheduler.cancel() == CancelRead(read.number)
+    assert driver.scheduler.cancel() is None
+    assert driver.scheduler.next_call(NONE) is not None
 
 
 def test_late_response_is_ignored() -> None:
-    bench = _Bench()
-    read = bench.start()
-    bench.scheduler.cancel()
-    bench.start()
-    assert bench.scheduler.end(read.number, 429, bench.now_ns) is None
-    assert bench.scheduler.next_call(NONE) is None
+    driver = _SchedulerDriver()
+    read = driver.start()
+    driver.scheduler.cancel()
+    driver.start()
+    assert driver.scheduler.end(read.number, 429, driver.now_ns) is None
+    assert driver.scheduler.next_call(NONE) is None
 
 
 def test_missed_polls_are_not_made_up_for_after_a_stall() -> None:
-    bench = _Bench()
+    driver = _SchedulerDriver()
     for _ in RestCall:
-        bench.answer()
-    bench.now_ns += 3600 * NS
-    bench.starts.clear()
+        driver.answer()
+    driver.now_ns += 3600 * NS
+    driver.starts.clear()
     for _ in RestCall:
-        bench.answer()
-    assert {call for _, call in bench.starts} == ALL
-    assert bench.starts[0][1] is RestCall.STATUS  # the longest overdue
-    assert bench.starts[-1][1] is RestCall.UPTIME_HISTORY
-    assert all(later[0] - earlier[0] >= MIN_INTERVAL_S * NS for earlier, later in pairwise(bench.starts))
+        driver.answer()
+    assert {call for _, call in driver.starts} == ALL
+    assert driver.starts[0][1] is RestCall.STATUS  # the longest overdue
+    assert driver.starts[-1][1] is RestCall.UPTIME_HISTORY
+    assert all(later[0] - earlier[0] >= MIN_INTERVAL_S * NS for earlier, later in pairwise(driver.starts))
 
 
 def test_resource_that_is_polled_again_keeps_its_interval() -> None:
-    bench = _Bench(frozenset({RestCall.METRICS}))
-    bench.answer()
-    bench.scheduler.calls = NONE
-    bench.scheduler.calls = frozenset({RestCall.METRICS})
-    assert bench.waits_s() == POLL_INTERVALS_S[RestCall.METRICS]
+    driver = _SchedulerDriver(frozenset({RestCall.METRICS}))
+    driver.answer()
+    driver.scheduler.calls = NONE
+    driver.scheduler.calls = frozenset({RestCall.METRICS})
+    assert driver.waits_s() == POLL_INTERVALS_S[RestCall.METRICS]
 
 
 def test_rate_limit_pause_doubles_up_to_a_maximum() -> None:
-    bench = _Bench()
+    driver = _SchedulerDriver()
     quiet_s: list[float] = []
     for _ in range(7):
-        bench.answer(429, after_s=3)
-        quiet_s.append(bench.waits_s())
+        driver.answer(429, after_s=3)
+        quiet_s.append(driver.waits_s())
     assert quiet_s == [FIRST_LIMIT_PAUSE_S, 5, 10, 20, 40, MAX_LIMIT_PAUSE_S, MAX_LIMIT_PAUSE_S]
-    bench.answer(503)
-    bench.answer(429, after_s=3)
-    assert bench.waits_s() == FIRST_LIMIT_PAUSE_S
+    driver.answer(503)
+    driver.answer(429, after_s=3)
+    assert driver.waits_s() == FIRST_LIMIT_PAUSE_S
 
 
 def test_request_without_response_does_not_reset_the_rate_limit_pause() -> None:
-    bench = _Bench(frozenset({RestCall.UPTIME}))
-    bench.answer(None)
-    assert bench.waits_s() == POLL_INTERVALS_S[RestCall.UPTIME]
-    other = _Bench()
+    driver = _SchedulerDriver(frozenset({RestCall.UPTIME}))
+    driver.answer(None)
+    assert driver.waits_s() == POLL_INTERVALS_S[RestCall.UPTIME]
+    other = _SchedulerDriver()
     other.answer(429)
     other.answer(None)
     other.answer(429)
@@ -144,61 +144,61 @@ def test_request_without_response_does_not_reset_the_rate_limit_pause() -> None:
 
 @pytest.mark.parametrize("status", [403, 404, 405])
 def test_unavailable_resource_is_paused_and_others_continue(status: int) -> None:
-    bench = _Bench(frozenset({RestCall.LATENCY, RestCall.UPTIME}))
-    bench.answer(status)
+    driver = _SchedulerDriver(frozenset({RestCall.LATENCY, RestCall.UPTIME}))
+    driver.answer(status)
     for _ in range(30):
-        bench.answer()
-    assert {call for _, call in bench.starts[1:]} == {RestCall.UPTIME}
-    bench.now_ns = START_NS + int(REFUSED_PAUSE_S * NS)
-    bench.answer()
-    bench.answer()
-    assert RestCall.LATENCY in {call for _, call in bench.starts[-2:]}
+        driver.answer()
+    assert {call for _, call in driver.starts[1:]} == {RestCall.UPTIME}
+    driver.now_ns = START_NS + int(REFUSED_PAUSE_S * NS)
+    driver.answer()
+    driver.answer()
+    assert RestCall.LATENCY in {call for _, call in driver.starts[-2:]}
 
 
 def test_required_resource_is_polled_even_if_unavailable() -> None:
     status = frozenset({RestCall.STATUS})
-    bench = _Bench(NONE)
+    driver = _SchedulerDriver(NONE)
     for _ in range(3):
-        bench.answer(404, needed=status)
-    assert [at_ns / NS for at_ns, _ in bench.starts] == [0, 5, 10]
+        driver.answer(404, needed=status)
+    assert [at_ns / NS for at_ns, _ in driver.starts] == [0, 5, 10]
 
 
 def test_pause_ends_when_the_resource_becomes_available() -> None:
     status = frozenset({RestCall.STATUS})
-    bench = _Bench(status)
-    bench.answer(404)
-    bench.now_ns += 5 * NS
-    bench.answer(200, needed=status)
-    assert bench.waits_s() == POLL_INTERVALS_S[RestCall.STATUS]
+    driver = _SchedulerDriver(status)
+    driver.answer(404)
+    driver.now_ns += 5 * NS
+    driver.answer(200, needed=status)
+    assert driver.waits_s() == POLL_INTERVALS_S[RestCall.STATUS]
 
 
 def test_unauthorized_resource_is_paused_until_there_is_a_new_token() -> None:
-    bench = _Bench(frozenset({RestCall.LATENCY}))
-    bench.answer(401)
-    assert bench.waits_s() == REFUSED_PAUSE_S
-    bench.scheduler.clear_auth_pauses()
-    assert bench.waits_s() == POLL_INTERVALS_S[RestCall.LATENCY]
-    bench.answer(404)
-    bench.scheduler.clear_auth_pauses()
-    assert bench.waits_s() == REFUSED_PAUSE_S
+    driver = _SchedulerDriver(frozenset({RestCall.LATENCY}))
+    driver.answer(401)
+    assert driver.waits_s() == REFUSED_PAUSE_S
+    driver.scheduler.clear_auth_pauses()
+    assert driver.waits_s() == POLL_INTERVALS_S[RestCall.LATENCY]
+    driver.answer(404)
+    driver.scheduler.clear_auth_pauses()
+    assert driver.waits_s() == REFUSED_PAUSE_S
 
 
 def test_new_token_does_not_end_the_pause_of_an_unavailable_resource() -> None:
-    bench = _Bench(frozenset({RestCall.LATENCY}))
+    driver = _SchedulerDriver(frozenset({RestCall.LATENCY}))
     for status in (401, 200, 404):
-        bench.answer(status)
-    bench.scheduler.clear_auth_pauses()
-    assert bench.waits_s() == REFUSED_PAUSE_S
+        driver.answer(status)
+    driver.scheduler.clear_auth_pauses()
+    assert driver.waits_s() == REFUSED_PAUSE_S
 
 
 def test_soonest_request_respects_the_rate_limit() -> None:
-    bench = _Bench()
-    bench.answer()
-    free_ns = bench.now_ns + int(MIN_INTERVAL_S * NS)
-    assert bench.scheduler.soonest(RestCall.STATUS) == ScheduledCall(RestCall.STATUS, free_ns)
-    bench.answer(429)
-    assert bench.scheduler.soonest(RestCall.STATUS) == ScheduledCall(
-        RestCall.STATUS, bench.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
+    driver = _SchedulerDriver()
+    driver.answer()
+    free_ns = driver.now_ns + int(MIN_INTERVAL_S * NS)
+    assert driver.scheduler.soonest(RestCall.STATUS) == ScheduledCall(RestCall.STATUS, free_ns)
+    driver.answer(429)
+    assert driver.scheduler.soonest(RestCall.STATUS) == ScheduledCall(
+        RestCall.STATUS, driver.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
     )
 
 
@@ -221,33 +221,33 @@ _HAPPENINGS: Final = st.lists(
 def test_rate_limit_is_respected_in_any_sequence(
     happenings: list[tuple[str, int | None, float, frozenset[RestCall], bool]],
 ) -> None:
-    bench = _Bench()
+    driver = _SchedulerDriver()
     quiet_until_ns = started_ns = 0
     for what, status, seconds, calls, is_at_once in happenings:
-        bench.now_ns += int(seconds * NS)
+        driver.now_ns += int(seconds * NS)
         if what == "want":
-            bench.scheduler.calls = calls
+            driver.scheduler.calls = calls
         elif what == "another token":
-            bench.scheduler.clear_auth_pauses()
+            driver.scheduler.clear_auth_pauses()
         if what not in {"answer", "cancel"}:
             continue
-        due = bench.scheduler.soonest(RestCall.STATUS) if is_at_once else bench.scheduler.next_call(NONE)
+        due = driver.scheduler.soonest(RestCall.STATUS) if is_at_once else driver.scheduler.next_call(NONE)
         if due is None:
-            assert not bench.scheduler.calls
+            assert not driver.scheduler.calls
             continue
-        assert is_at_once or due.call in bench.scheduler.calls
-        bench.now_ns = max(bench.now_ns, due.at_ns)
-        assert bench.now_ns - started_ns >= MIN_INTERVAL_S * NS
-        assert bench.now_ns >= quiet_until_ns
-        started_ns = bench.now_ns
-        read = bench.scheduler.start(due.call, "token", bench.now_ns)
-        bench.now_ns += int(seconds * NS)
+        assert is_at_once or due.call in driver.scheduler.calls
+        driver.now_ns = max(driver.now_ns, due.at_ns)
+        assert driver.now_ns - started_ns >= MIN_INTERVAL_S * NS
+        assert driver.now_ns >= quiet_until_ns
+        started_ns = driver.now_ns
+        read = driver.scheduler.start(due.call, "token", driver.now_ns)
+        driver.now_ns += int(seconds * NS)
         if what == "cancel":
-            assert bench.scheduler.cancel() is not None
+            assert driver.scheduler.cancel() is not None
             continue
-        bench.scheduler.end(read.number, status, bench.now_ns)
+        driver.scheduler.end(read.number, status, driver.now_ns)
         if status == 429:
-            quiet_until_ns = bench.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
+            quiet_until_ns = driver.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
 
 
 @pytest.mark.fuzz
@@ -255,16 +255,16 @@ def test_rate_limit_is_respected_in_any_sequence(
 def test_every_polled_resource_is_requested_eventually(
     wanted: frozenset[RestCall], statuses: list[int | None], answer_times_s: list[float]
 ) -> None:
-    bench = _Bench(wanted)
+    driver = _SchedulerDriver(wanted)
     for i, status in enumerate(statuses):
-        bench.answer(status, after_s=answer_times_s[i % len(answer_times_s)])
-    after_ns = bench.now_ns + int((REFUSED_PAUSE_S + MAX_LIMIT_PAUSE_S) * NS)
-    bench.starts.clear()
+        driver.answer(status, after_s=answer_times_s[i % len(answer_times_s)])
+    after_ns = driver.now_ns + int((REFUSED_PAUSE_S + MAX_LIMIT_PAUSE_S) * NS)
+    driver.starts.clear()
     for i in range(1000):
-        bench.answer(200, after_s=answer_times_s[i % len(answer_times_s)])
-        if bench.now_ns > after_ns + max(POLL_INTERVALS_S.values()) * NS:
+        driver.answer(200, after_s=answer_times_s[i % len(answer_times_s)])
+        if driver.now_ns > after_ns + max(POLL_INTERVALS_S.values()) * NS:
             break
-    assert {call for _, call in bench.starts} == wanted
+    assert {call for _, call in driver.starts} == wanted
     # Check the last two minutes as well: slow responses must not starve a resource.
-    last_ns = bench.starts[-1][0] - 2 * int(max(POLL_INTERVALS_S.values()) * NS)
-    assert {call for at_ns, call in bench.starts if at_ns > last_ns} == wanted
+    last_ns = driver.starts[-1][0] - 2 * int(max(POLL_INTERVALS_S.values()) * NS)
+    assert {call for at_ns, call in driver.starts if at_ns > last_ns} == wanted

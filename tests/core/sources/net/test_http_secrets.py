@@ -28,7 +28,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.etcd.live.fake_member import TOKEN, FakeMember, Reply, client_of
+from tests.support.etcd.fake_member import TOKEN, FakeMember, Reply, client_of
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'
 OTHER_MACHINE = "0.0.0.0"

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, RefusedPass
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.etcd.live.rpc.calls import Call
-from tests.etcd.live.fake_member import client_of
+from tests.support.etcd.fake_member import client_of
 
 
 @pytest.mark.parametrize(

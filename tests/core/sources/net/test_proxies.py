@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.sources.net.address import Address, Scheme
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
-from tests.systems import variables_with_case
+from tests.support.systems import variables_with_case
 
 VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
 

@@ -18,9 +18,9 @@ from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.live.responses import Member
 from helios_desktop.etcd.live.routes import direct
 from helios_desktop.etcd.live.routes.direct import DirectRoute
-from tests.core.sources.proxy import proxied
-from tests.systems import posix_files
-from tests.trust import trusting
+from tests.support.proxy import proxied
+from tests.support.systems import posix_files
+from tests.support.trust import trusting
 
 AUTHORITY = trustme.CA()
 

@@ -29,11 +29,11 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.live.responses import CERTIFICATE, SESSION_LIMIT, Member
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
-from tests.etcd.live.fake_member import FakeMember, Watched, session_with
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
+from tests.support.etcd.fake_member import FakeMember, Watched, session_with
 from tests.support.monitors import live_monitor
+from tests.support.trust import trusting
 from tests.support.waiting import until
-from tests.trust import trusting
 
 pytestmark = pytest.mark.usefixtures("short_periods")
 
@@ -72,7 +72,7 @@ def endpoint_of(member: FakeMember, login: str = "Prod", host: str = "127.0.0.1"
 
 async def message_of(watched: Watched, cause: Cause) -> str:
     await watched.until(lambda: watched.phases[1:] and watched.phases[-1][1] is cause)
-    change = connection_change([one for one in watched.observations if one.kind is Kind.CONNECTION][-1])
+    change = connection_change([item for item in watched.observations if item.kind is Kind.CONNECTION][-1])
     return str(explain(change.cause, change.detail, diagnosis=change.diagnosis))
 
 
@@ -107,7 +107,7 @@ async def test_calm_and_a_stopped_member_add_nothing_to_the_auth_log(laptop: Lap
     node.write("/etc/ssh/sshrc", "printf 'Welcome, without a line end'")
     async with serving() as member, session_with(endpoint_of(member)) as watched:
         await watched.until(lambda: watched.has_metrics)
-        await watched.until(lambda: any(one.source == CERTIFICATE for one in watched.observations))
+        await watched.until(lambda: any(observation.source == CERTIFICATE for observation in watched.observations))
         async with prepared(endpoint_of(member)) as second:
             assert await second.measure_connect(60) is not None
         await until(lambda: node.log("Close session")[1:])
@@ -260,7 +260,7 @@ async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Lapto
         monitor = live_monitor(ClusterConfig("", (address,), Credentials()))
 
         def has_phase(phase: Phase) -> bool:
-            return any((one.node, one.connection.phase) == ("n1", phase) for one in monitor.state.observers.values())
+            return any((item.node, item.connection.phase) == ("n1", phase) for item in monitor.state.observers.values())
 
         async with in_background(monitor.run(), "monitor"):
             await until(lambda: has_phase(Phase.LIVE))
@@ -296,8 +296,8 @@ async def test_only_host_names_and_ip_addresses_are_taken_from_a_member_list(
 
 async def results_of(text: str, user: User) -> list[tuple[str, str, str]]:
     config = ClusterConfig(text, parse_addresses(text), Credentials(), ask=user.ask)
-    results = [one for address in config.addresses async for one in check(config, address, now_ns=time.time_ns)]
-    return [(one.step, one.outcome, f"{one.text} {one.advice}") for one in results]
+    results = [item for address in config.addresses async for item in check(config, address, now_ns=time.time_ns)]
+    return [(result.step, result.outcome, f"{result.text} {result.advice}") for result in results]
 
 
 @pytest.mark.real_server
@@ -330,8 +330,8 @@ async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None
     async with serving() as member:
         config = ClusterConfig("", (), Credentials(), metrics_port=member.metrics_port, ask=user.ask)
         for name in ("cp1", "cp2"):
-            results = [one async for one in check(config, endpoint_of(member, name).address, now_ns=time.time_ns)]
-            assert [one.step for one in results] == [
+            results = [item async for item in check(config, endpoint_of(member, name).address, now_ns=time.time_ns)]
+            assert [result.step for result in results] == [
                 "ssh_login",
                 "sudo",
                 "layout",
@@ -339,7 +339,7 @@ async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None
                 "members",
                 "metrics",
             ]
-            assert {one.outcome for one in results} <= {"ok", "note"}
+            assert {result.outcome for result in results} <= {"ok", "note"}
             assert "kubeadm" in results[2].text
     assert (len(user.questions), [len(node.log("Accepted")) for node in nodes]) == (1, [1, 1])
 
@@ -353,7 +353,9 @@ async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop
         config = ClusterConfig("", addresses, Credentials(), metrics_port=member.metrics_port, ask=user.ask)
         async with keep_logins(config):
             for _time in range(2):
-                assert "failed" not in [one.outcome async for one in check(config, config.address, now_ns=time.time_ns)]
+                assert "failed" not in [
+                    item.outcome async for item in check(config, config.address, now_ns=time.time_ns)
+                ]
     assert (len(user.questions), len(node.log("Accepted"))) == (1, 1)
     await until(lambda: not node.processes())
 

@@ -22,7 +22,7 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from tests.etcd.live import hostile_member as hostile
 from tests.etcd.live.hostile_member import ON_CALLS, ON_MEMBER_LISTS, Asked, Frame, Respond, honest, serving
-from tests.examples import examples
+from tests.support.examples import examples
 
 
 @asynccontextmanager

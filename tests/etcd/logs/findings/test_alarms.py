@@ -2,18 +2,18 @@
 
 from helios_desktop.etcd.logs.findings.alarms import find_alarms
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines
-from tests.etcd.logs.said import member, said, seconds
+from tests.support.etcd.log_lines import logged, member, seconds
 
-EXCEEDED = said(10, "message exceeded backend quota; raising alarm")
-REFUSED = said(30, "failed to apply request", {"error": "etcdserver: mvcc: database space exceeded"})
+EXCEEDED = logged(10, "message exceeded backend quota; raising alarm")
+REFUSED = logged(30, "failed to apply request", {"error": "etcdserver: mvcc: database space exceeded"})
 
 
 def alarm(raised_s: float, disarmed_s: float, kind: str = "NOSPACE") -> list[tuple[float, str]]:
-    return [said(raised_s, "alarm raised", {"alarm": kind}), said(disarmed_s, "alarm disarmed", {"alarm": kind})]
+    return [logged(raised_s, "alarm raised", {"alarm": kind}), logged(disarmed_s, "alarm disarmed", {"alarm": kind})]
 
 
 def found(*members: MemberLines) -> list[tuple[object, ...]]:
-    return [(one.cause, seconds(one.since_ns), seconds(one.until_ns)) for one, _outage in find_alarms(members)]
+    return [(item.cause, seconds(item.since_ns), seconds(item.until_ns)) for item, _outage in find_alarms(members)]
 
 
 def test_alarm_is_one_outage_although_a_member_logs_it_when_it_catches_up() -> None:
@@ -30,7 +30,7 @@ def test_corruption_alarm_is_data_that_differs() -> None:
 
 def test_alarm_of_3_6_lasts_until_a_repair_and_its_end_is_a_range() -> None:
     assert found(member(EXCEEDED, REFUSED)) == [("no_space", 10, None)]
-    ((_fault, outage),) = find_alarms([member(EXCEEDED, REFUSED, said(50, "finished defragmenting directory"))])
+    ((_fault, outage),) = find_alarms([member(EXCEEDED, REFUSED, logged(50, "finished defragmenting directory"))])
     assert [seconds(at_ns) for at_ns in outage.ended_ns or ()] == [30, 1000]
 
 

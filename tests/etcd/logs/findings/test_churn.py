@@ -4,8 +4,8 @@ import pytest
 
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LogHistory
-from tests.etcd.logs.real_logs import whole_history
-from tests.etcd.logs.written import parsed, written
+from tests.support.etcd.log_format import parsed, written
+from tests.support.etcd.real_logs import whole_history
 
 _ID = "61bafb7819993ab"
 

@@ -3,12 +3,12 @@
 import pytest
 
 from helios_desktop.etcd.logs.findings.starts import last_failure
-from tests.etcd.logs.said import fatal, member, ready, said, start
+from tests.support.etcd.log_lines import fatal, logged, member, ready, start
 
 Line = tuple[float, str]
-REMOVED = said(2, "server error", {"error": "the member has been permanently removed from the cluster"})
+REMOVED = logged(2, "server error", {"error": "the member has been permanently removed from the cluster"})
 FULL = fatal(2, "write /var/lib/etcd/member/snap/db: no space left on device", "failed to commit tx")
-WAITING = said(8, "failed to publish local member to cluster through raft")
+WAITING = logged(8, "failed to publish local member to cluster through raft")
 
 
 def cause_of(*lines: Line) -> str:
@@ -17,7 +17,7 @@ def cause_of(*lines: Line) -> str:
 
 
 def probed(peer: str, error: str) -> Line:
-    return said(5, "prober detected unhealthy status", {"remote-peer-id": peer, "error": error})
+    return logged(5, "prober detected unhealthy status", {"remote-peer-id": peer, "error": error})
 
 
 @pytest.mark.parametrize(
@@ -74,10 +74,10 @@ def test_end_of_a_member_that_has_joined_counts_only_if_it_will_happen_again(lin
     ],
 )
 def test_member_that_its_peers_reject_is_blamed_only_if_it_has_not_joined(error: str, cause: str) -> None:
-    one, other = probed("b2", error), probed("c3", error)
-    assert cause_of(start(0), one, other, WAITING) == cause
-    assert cause_of(start(0), one, WAITING) == f"probably {cause}"
-    assert cause_of(start(0), one, WAITING, ready(9)) == ""
+    first, other = probed("b2", error), probed("c3", error)
+    assert cause_of(start(0), first, other, WAITING) == cause
+    assert cause_of(start(0), first, WAITING) == f"probably {cause}"
+    assert cause_of(start(0), first, WAITING, ready(9)) == ""
 
 
 def test_member_that_waits_for_a_quorum_has_not_failed() -> None:

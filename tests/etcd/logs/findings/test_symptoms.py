@@ -3,40 +3,40 @@
 import pytest
 
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines, find_symptoms
-from tests.etcd.logs.said import fatal, member, ready, said, seconds, start
+from tests.support.etcd.log_lines import fatal, logged, member, ready, seconds, start
 
 Line = tuple[float, str]
 LATE = "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk"
-ELECTED = said(101, "b2 became leader at term 3", level="info")
+ELECTED = logged(101, "b2 became leader at term 3", level="info")
 
 
 def found(*members: MemberLines) -> list[tuple[object, ...]]:
     return [
-        ("probably " * one.is_probable + one.cause, seconds(one.since_ns), seconds(one.until_ns))
-        for one in find_symptoms(members, {"a1": "a", "b2": "b"})
+        ("probably " * symptom.is_probable + symptom.cause, seconds(symptom.since_ns), seconds(symptom.until_ns))
+        for symptom in find_symptoms(members, {"a1": "a", "b2": "b"})
     ]
 
 
 def sync(at_s: float, took: str) -> Line:
-    return said(at_s, "slow fdatasync", {"took": took})
+    return logged(at_s, "slow fdatasync", {"took": took})
 
 
 def late(at_s: float, by: str) -> Line:
-    return said(at_s, LATE, {"to": "b2", "exceeded-duration": by})
+    return logged(at_s, LATE, {"to": "b2", "exceeded-duration": by})
 
 
 def slow(at_s: float, took: str, prefix: str = "", size: int = 5) -> Line:
     fields = {"took": took, "expected-duration": "100ms", "prefix": prefix, "response": f"size:{size}"}
-    return said(at_s, "apply request took too long", fields)
+    return logged(at_s, "apply request took too long", fields)
 
 
 def read(at_s: float, size: int) -> Line:
     request = {"request content": 'key:"/registry/pods/team/x" range_end:"/registry/pods0" ', "remote": "10.0.0.9:4711"}
-    return said(at_s, "request stats", {**request, "time spent": "1s", "response size": size})
+    return logged(at_s, "request stats", {**request, "time spent": "1s", "response size": size})
 
 
 def compaction(at_s: float) -> Line:
-    return said(at_s, "finished scheduled compaction", {"took": "20s"}, "info")
+    return logged(at_s, "finished scheduled compaction", {"took": "20s"}, "info")
 
 
 def test_busy_cluster_has_no_fault() -> None:
@@ -44,7 +44,7 @@ def test_busy_cluster_has_no_fault() -> None:
     lines += [late(at_s, "12ms") for at_s in range(900)] + [late(at_s, "400ms") for at_s in range(0, 900, 40)]
     lines += [read(at_s, 20_000_000) for at_s in range(0, 900, 20)]
     lines += [compaction(300), compaction(600), sync(50, "1.2s"), sync(700, "1.1s")]
-    lines.append(said(5, "80% of file descriptors are used", {"used": 53_000, "limit": 65_536}))
+    lines.append(logged(5, "80% of file descriptors are used", {"used": 53_000, "limit": 65_536}))
     assert found(member(*lines)) == []
 
 
@@ -54,9 +54,12 @@ def test_busy_cluster_has_no_fault() -> None:
         ([sync(102, "2s"), sync(104, "2s"), sync(106, "2s")], ("slow_disk", 100, 106)),
         ([sync(102, "2s")], ("probably slow_disk", 100, 102)),
         ([sync(130, "30s"), slow(110, "200ms")], ("disk_hangs", 100, 130)),
-        ([said(100, "defragmenting"), said(104, "finished defragmenting directory")], ("defragmentation", 100, 104)),
-        ([said(100, "80% of file descriptors are used", {"used": 900, "limit": 1024})], ("open_files", 100, 100)),
-        ([said(at_s, "http: Accept error: too many open files") for at_s in (100, 109)], ("open_files", 100, 109)),
+        (
+            [logged(100, "defragmenting"), logged(104, "finished defragmenting directory")],
+            ("defragmentation", 100, 104),
+        ),
+        ([logged(100, "80% of file descriptors are used", {"used": 900, "limit": 1024})], ("open_files", 100, 100)),
+        ([logged(at_s, "http: Accept error: too many open files") for at_s in (100, 109)], ("open_files", 100, 109)),
     ],
 )
 def test_fault_has_its_cause_and_its_time(lines: list[Line], expected: tuple[object, ...]) -> None:
@@ -83,15 +86,15 @@ def test_failed_starts_are_one_fault_until_the_member_joins() -> None:
 
 def test_rejected_certificate_ends_when_the_same_process_joins() -> None:
     error = {"remote-peer-id": "b2", "error": "remote error: tls: expired certificate"}
-    waiting = said(7, "failed to publish local member to cluster through raft")
-    lines = [start(0), said(5, "prober detected unhealthy status", error), waiting, ready(40)]
+    waiting = logged(7, "failed to publish local member to cluster through raft")
+    lines = [start(0), logged(5, "prober detected unhealthy status", error), waiting, ready(40)]
     assert found(member(*lines)) == [("probably rejected_certificate", 0, 40)]
 
 
 def test_expired_certificate_is_that_of_the_peer() -> None:
     error = "x509: certificate has expired or is not yet valid: current time 2026-09-21T14:00:00Z is after 2020-01-01"
     lines = [
-        said(at_s, "prober detected unhealthy status", {"remote-peer-id": "b2", "error": error}) for at_s in (5, 9)
+        logged(at_s, "prober detected unhealthy status", {"remote-peer-id": "b2", "error": error}) for at_s in (5, 9)
     ]
     (fault,) = find_symptoms([member(*lines)], {"b2": "b"})
     assert (fault.cause, fault.members) == ("certificate", ("b",))

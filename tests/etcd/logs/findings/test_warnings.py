@@ -7,8 +7,8 @@ import pytest
 from helios_desktop.core.sources.log_warnings import read_warnings
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.parse import tally
-from tests.etcd.logs.real_logs import histories_of, real_lines, whole_history
-from tests.etcd.logs.written import LEADER, after_start_s, parsed, written
+from tests.support.etcd.log_format import LEADER, after_start_s, parsed, written
+from tests.support.etcd.real_logs import histories_of, real_lines, whole_history
 
 
 def listed(*lines: str) -> list[tuple[str, int, float]]:

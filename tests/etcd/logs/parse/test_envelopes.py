@@ -16,8 +16,8 @@ from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LogHistory
 from helios_desktop.etcd.logs.parse import exports, parser
 from helios_desktop.etcd.logs.parse.line import LogFile
-from tests.etcd.logs.real_logs import real_lines, whole_history
-from tests.etcd.logs.written import LEADER, parsed, written
+from tests.support.etcd.log_format import LEADER, parsed, written
+from tests.support.etcd.real_logs import real_lines, whole_history
 
 
 class _Row(NamedTuple):

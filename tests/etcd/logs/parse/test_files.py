@@ -21,8 +21,8 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.etcd.logs.parse import files
 from helios_desktop.etcd.logs.parse.files import read_files
 from helios_desktop.etcd.logs.parse.line import LogFile
-from tests.etcd.logs.written import LEADER, written
-from tests.systems import posix_files
+from tests.support.etcd.log_format import LEADER, written
+from tests.support.systems import posix_files
 
 COUNT = 300
 LOG = "".join(f"{written(LEADER, second)}\n" for second in range(COUNT)).encode()

@@ -7,7 +7,7 @@ import pytest
 
 from helios_desktop.etcd.logs.parse.messages import duration_ns
 from helios_desktop.etcd.logs.parse.parser import parse_log
-from tests.etcd.logs.written import LEADER, START_S, after_start_s, parsed, written
+from tests.support.etcd.log_format import LEADER, START_S, after_start_s, parsed, written
 
 LINE = written(LEADER, 1.5)
 STAMP = "2026-01-01T00:00:01.500000123Z"
@@ -210,7 +210,7 @@ def test_damaged_and_hostile_lines_raise_nothing() -> None:
     values: list[object] = [None, [], {"a": [1]}, 1e308, -1, 10**30, "", "infms", "\x1b[2J", "\ud800", True]
     names = ["level", "ts", "msg", "caller", "took", "prefix", "response size", "remote", "request", "response"]
     messages = ["request stats", "apply request took too long", "rejected connection", LEADER]
-    lines = [written(one, 1, "warn", {name: value}) for one in messages for name in names for value in values]
+    lines = [written(message, 1, "warn", {name: value}) for message in messages for name in names for value in values]
     lines += ['{"level":' + "[" * 100_000, '{"log":' + "[" * 100_000, '{"MESSAGE":"{\\"MESSAGE\\":1}"}']
     whole = [line for _, its in ENVELOPES.values() for line in its]
     for _ in range(3000):

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.etcd.logs.parse.redaction import MAX_TEXT, key_prefix, scrubbed
-from tests.etcd.logs.written import LEADER, parsed, written
+from tests.support.etcd.log_format import LEADER, parsed, written
 
 SECRET = "hunter2x"
 KEY = f"/registry/secrets/{SECRET}/{SECRET}"

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.etcd.logs.parse import parser
-from tests.etcd.logs.written import LEADER, after_start_s, parsed, written
+from tests.support.etcd.log_format import LEADER, after_start_s, parsed, written
 
 LIMIT = 200
 

@@ -8,7 +8,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.parse.line import LogFile
 from helios_desktop.etcd.logs.parse.parser import parse_log
-from tests.etcd.logs.real_logs import TRUTHS, contains, real_lines, whole_history
+from tests.support.etcd.real_logs import TRUTHS, contains, real_lines, whole_history
 
 
 def _files() -> list[LogFile]:

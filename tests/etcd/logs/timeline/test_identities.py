@@ -4,17 +4,17 @@ import json
 from collections.abc import Mapping, Sequence
 
 from helios_desktop.etcd.logs.history import LogHistory
-from tests.etcd.logs.real_logs import histories_of, real_lines, whole_history
+from tests.support.etcd.real_logs import histories_of, real_lines, whole_history
 
 
-def _story(history: LogHistory) -> object:
+def _summary(history: LogHistory) -> object:
     steps = [(step.at_ns, step.member, step.role, step.term) for step in history.steps]
     return steps, [(fault.cause, fault.members, fault.since_ns) for fault in history.faults], history.outages
 
 
-def _assert_same_story(files: Mapping[str, Sequence[bytes]]) -> None:
+def _assert_same_summary(files: Mapping[str, Sequence[bytes]]) -> None:
     (history,) = histories_of(files)
-    assert _story(history) == _story(whole_history("stops"))
+    assert _summary(history) == _summary(whole_history("stops"))
 
 
 def test_rotated_files_that_overlap_are_one_log() -> None:
@@ -22,16 +22,16 @@ def test_rotated_files_that_overlap_are_one_log() -> None:
     for name, lines in real_lines("stops").items():
         half = len(lines) // 2
         files |= {name: lines[half - 20 :], f"{name}.1": lines[: half + 20], f"copy/{name}": lines}
-    _assert_same_story(files)
+    _assert_same_summary(files)
 
 
 def test_logs_one_after_the_other_are_told_apart() -> None:
-    _assert_same_story({"standard input": [line for lines in real_lines("stops").values() for line in lines]})
+    _assert_same_summary({"standard input": [line for lines in real_lines("stops").values() for line in lines]})
 
 
 def test_of_logs_that_are_sorted_into_each_other_only_lines_with_an_id_count() -> None:
     lines = sorted(
-        (line for own in real_lines("stops").values() for line in own), key=lambda one: json.loads(one)["ts"]
+        (line for own in real_lines("stops").values() for line in own), key=lambda item: json.loads(item)["ts"]
     )
     (history,) = histories_of({"all.log": lines})
     assert [member.name for member in history.members] == ["cp1", "cp2", "cp3"]
@@ -74,5 +74,5 @@ def test_two_clusters_with_the_same_member_ids_stay_apart() -> None:
     files = dict(real_lines("stops"))
     files["other/cp1.log"] = [line.replace(b"be131b200afdca46", b"abc") for line in files["cp1.log"]]
     first, second = histories_of(files)
-    assert _story(first) == _story(whole_history("stops"))
+    assert _summary(first) == _summary(whole_history("stops"))
     assert second.cluster_id == "abc"

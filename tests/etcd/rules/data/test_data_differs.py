@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize("missing", [1, -1])
@@ -15,7 +15,7 @@ def test_member_with_another_revision_than_the_majority_is_named(missing: int) -
     assert (cluster.state.health.level, cluster.found) == (Health.CRITICAL, [("data_differs", "c")])
     cluster.change("c", missing_revisions=0)
     cluster.run(20)
-    assert cluster.story == [("data_differs", "c", True)]
+    assert cluster.findings == [("data_differs", "c", True)]
 
 
 def test_revision_that_was_read_too_early_is_no_difference() -> None:
@@ -23,7 +23,7 @@ def test_revision_that_was_read_too_early_is_no_difference() -> None:
     for missing in (1, 1, 0) * 4:
         cluster.change("c", missing_revisions=missing)
         cluster.run(1)
-    assert cluster.story == []
+    assert cluster.findings == []
 
 
 def test_difference_is_not_over_because_the_member_is_gone() -> None:
@@ -32,7 +32,7 @@ def test_difference_is_not_over_because_the_member_is_gone() -> None:
     cluster.run(4)
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(30)
-    assert ("data_differs", "c", False) in cluster.story
+    assert ("data_differs", "c", False) in cluster.findings
 
 
 def test_alarm_blames_no_member() -> None:
@@ -40,4 +40,4 @@ def test_alarm_blames_no_member() -> None:
     cluster.change("abc", errors=("memberID:2 alarm:CORRUPT ",))
     cluster.run(3)
     assert cluster.state.health.headline == "Data differs between members"
-    assert [(one.nodes, one.main.detail) for one in cluster.incidents] == [((), "alarm for b")]
+    assert [(incident.nodes, incident.main.detail) for incident in cluster.incidents] == [((), "alarm for b")]

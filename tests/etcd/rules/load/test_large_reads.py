@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.formatting import MB
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(
@@ -23,4 +23,4 @@ def test_only_large_reads_that_harm_are_found(used_mb: int, measured: dict[str, 
     cluster.run(10)
     cluster.change("a", measured={"client_bytes": 200 * MB, "memory_bytes": 976 * MB} | measured)
     cluster.run(10)
-    assert cluster.story == [("large_reads", "a", False)] * is_found
+    assert cluster.findings == [("large_reads", "a", False)] * is_found

@@ -1,7 +1,7 @@
 """Watchers that pile up. The lab has a fast leak."""
 
 from helios_desktop.core.model.formatting import MB
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def watch(cluster: PolledCluster, names: str, watchers: int, seconds: int) -> None:
@@ -14,9 +14,9 @@ def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
     for minute in range(47):
         watch(cluster, "a", 30_000 + 60 * minute, 0)
         cluster.hurry(60)
-    assert cluster.story == [("leaked_watchers", "a", False)]
+    assert cluster.findings == [("leaked_watchers", "a", False)]
     watch(cluster, "a", 12_000, 20)
-    assert cluster.story == [("leaked_watchers", "a", True)]
+    assert cluster.findings == [("leaked_watchers", "a", True)]
 
 
 def test_jump_counts_unless_the_watchers_come_from_other_members() -> None:
@@ -24,6 +24,6 @@ def test_jump_counts_unless_the_watchers_come_from_other_members() -> None:
     watch(cluster, "abc", 15_000, 10)
     watch(cluster, "bc", 0, 0)
     watch(cluster, "a", 45_000, 10)
-    assert cluster.story == []
+    assert cluster.findings == []
     watch(cluster, "a", 85_000, 10)
-    assert cluster.story == [("leaked_watchers", "a", False)]
+    assert cluster.findings == [("leaked_watchers", "a", False)]

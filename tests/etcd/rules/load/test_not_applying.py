@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(("step", "cause"), [(3, "overload"), (-3, "not_applying")])
@@ -13,4 +13,4 @@ def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int,
     for second in range(8):
         cluster.change("c", applies=True, unapplied=38 + step * second)
         cluster.run(1)
-    assert cluster.story == [(cause, "c", step < 0)]
+    assert cluster.findings == [(cause, "c", step < 0)]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(("sync_ms", "cause"), [(2, "overload"), (400, "slow_disk")])
@@ -19,4 +19,4 @@ def test_entry_in_flight_is_no_overload() -> None:
     cluster = PolledCluster(1)
     cluster.change("a", unapplied=1)
     cluster.run(10)
-    assert cluster.story == []
+    assert cluster.findings == []

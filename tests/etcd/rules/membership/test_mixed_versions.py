@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(("version", "level"), [("3.6.4", Health.DEGRADED), ("3.5.100", Health.HEALTHY)])
@@ -12,13 +12,13 @@ def test_older_members_are_named_an_hour_after_the_last_restart(version: str, le
     cluster = PolledCluster(calm_s=0)
     cluster.change("b", version=version, started_s=-3_580)
     cluster.run(15)
-    assert cluster.story == []
+    assert cluster.findings == []
     cluster.run(10)
-    assert [one.text() for one in cluster.incidents] == [f"members run different versions (3.5.30 and {version})"]
+    assert [item.text() for item in cluster.incidents] == [f"members run different versions (3.5.30 and {version})"]
     assert (cluster.found, cluster.state.health.level) == ([("mixed_versions", "ac")], level)
     cluster.change("ac", version=version)
     cluster.run(6)
-    assert cluster.story == [("mixed_versions", "ac", True)]
+    assert cluster.findings == [("mixed_versions", "ac", True)]
 
 
 def test_it_is_not_resolved_while_the_member_that_differs_is_down() -> None:
@@ -27,4 +27,4 @@ def test_it_is_not_resolved_while_the_member_that_differs_is_down() -> None:
     cluster.run(5)
     cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(20)
-    assert ("mixed_versions", "ac", False) in cluster.story
+    assert ("mixed_versions", "ac", False) in cluster.findings

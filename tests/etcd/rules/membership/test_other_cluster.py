@@ -2,7 +2,7 @@
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_address_of_another_cluster_is_ignored_and_named() -> None:
@@ -15,4 +15,4 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
     health = cluster.state.health
     assert (list(health.members), health.leader, health.term) == (["a", "b"], "a", 2)
     assert (health.level, health.headline) == (Health.DEGRADED, "Another cluster responds at x:1")
-    assert cluster.story == [("other_cluster", "", False)]
+    assert cluster.findings == [("other_cluster", "", False)]

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +18,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     assert (cluster.state.health.tolerance, cluster.state.health.detail) == (None, "Writes work.")
     cluster.change("b", cut="")
     cluster.run(32)
-    assert cluster.story == [("broken_link", "bc", True)]
+    assert cluster.findings == [("broken_link", "bc", True)]
 
 
 def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -> None:
@@ -27,7 +27,7 @@ def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -
     cluster.run(20)
     cluster.change("b", cut="", leader="a", syncs=10, commits=True)
     cluster.run(20)
-    assert cluster.story == [("partitioned", "b", True)]
+    assert cluster.findings == [("partitioned", "b", True)]
 
 
 def test_links_that_return_later_than_their_member_are_no_second_incident() -> None:
@@ -95,6 +95,6 @@ def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back(
     cluster.run(20)
     cluster.connect("c")
     cluster.run(45)
-    assert ("broken_link", "de", False) in cluster.story
+    assert ("broken_link", "de", False) in cluster.findings
     cluster.run(80)
     assert cluster.found == [("broken_link", "de")]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(("followers", "named"), [("b", "b"), ("bc", "a")])
@@ -16,4 +16,4 @@ def test_followers_that_get_no_entries_are_named_but_only_the_leader_if_all_do(f
     assert cluster.incidents[0].main.is_probable
     cluster.change("abc", syncs=10, commits=True, pending=0)
     cluster.run(32)
-    assert cluster.story == [("packet_loss", named, True)]
+    assert cluster.findings == [("packet_loss", named, True)]

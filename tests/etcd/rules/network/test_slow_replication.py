@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.health import Health
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +21,7 @@ def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
     assert cluster.state.health.headline == "Replication is slow on a and b (round trips of 240\xa0ms)"
     cluster.change("ab", round_trip_ms=80)
     cluster.run(57)
-    assert cluster.story == [("slow_replication", "ab", True)]
+    assert cluster.findings == [("slow_replication", "ab", True)]
 
 
 def test_slow_link_between_followers_is_a_note() -> None:
@@ -31,7 +31,7 @@ def test_slow_link_between_followers_is_a_note() -> None:
 
 def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
     cluster = publishing("abc", 25, 130, 175, 190)
-    assert (cluster.story, cluster.state.health.level) == ([], Health.HEALTHY)
+    assert (cluster.findings, cluster.state.health.level) == ([], Health.HEALTHY)
 
 
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
@@ -42,7 +42,7 @@ def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster
     cluster.run(10)
     cluster.change("abc", round_trip_ms=300)
     cluster.run(52)
-    assert cluster.story == [("slow_replication", "", is_over)]
+    assert cluster.findings == [("slow_replication", "", is_over)]
 
 
 def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
@@ -51,7 +51,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     cluster.run(10)
     cluster.change("abc", pending=1)
     cluster.run(30)
-    assert cluster.story == [("slow_replication", "", True)]
+    assert cluster.findings == [("slow_replication", "", True)]
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     ],
 )
 def test_what_only_looks_like_a_slow_link(names: str, values_ms: tuple[float, ...]) -> None:
-    assert publishing(names, *values_ms).story == []
+    assert publishing(names, *values_ms).findings == []
 
 
 def test_slow_links_without_a_common_member_name_none() -> None:

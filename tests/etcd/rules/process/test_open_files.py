@@ -2,7 +2,7 @@
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
@@ -15,7 +15,7 @@ def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
     assert cluster.state.health.headline == "b is running out of open files (new clients have to wait)"
     cluster.change("b", measured={"open_files": 40, "max_open_files": 1_024})
     cluster.run(8)
-    assert cluster.story == [("open_files", "b", True)]
+    assert cluster.findings == [("open_files", "b", True)]
 
 
 def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
@@ -23,7 +23,7 @@ def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
     for measured in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
         cluster.change("b", measured=measured)
         cluster.run(10)
-    assert (cluster.story, cluster.state.health.level) == ([("open_files", "b", False)], Health.UNKNOWN)
+    assert (cluster.findings, cluster.state.health.level) == ([("open_files", "b", False)], Health.UNKNOWN)
 
 
 def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_new_connection() -> None:

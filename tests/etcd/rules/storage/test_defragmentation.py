@@ -2,8 +2,8 @@
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability
-from tests.core.cluster.polled import PolledCluster
-from tests.etcd.live.captures import state_at
+from tests.support.etcd.captures import state_at
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_member_that_is_defragmented_is_not_lost() -> None:
@@ -20,5 +20,5 @@ def test_defragmentation_is_a_calm_line_although_nothing_is_applied() -> None:
     assert cluster.found == [("defragmentation", "b")]
     cluster.change("b", is_defragmenting=False, applies=True)
     cluster.run(20)
-    assert cluster.story == [("defragmentation", "b", True)]
+    assert cluster.findings == [("defragmentation", "b", True)]
     assert cluster.incidents[0].severity is Severity.NOTICE

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
@@ -13,7 +13,7 @@ def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
     assert cluster.state.health.headline == "The disk of b probably hangs"
     cluster.change("b", syncs=10, sends=True, commits=True)
     cluster.run(20)
-    assert cluster.story == [("disk_hangs", "b", True)]
+    assert cluster.findings == [("disk_hangs", "b", True)]
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -23,7 +23,7 @@ def test_idle_member_does_not_hang(size: int) -> None:
     cluster.run(2)
     cluster.change("abc"[:size], syncs=0)
     cluster.run(20)
-    assert cluster.story == []
+    assert cluster.findings == []
 
 
 def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
@@ -33,7 +33,7 @@ def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
     assert cluster.found == [("disk_hangs", "a")]
     cluster.change("a", pending=0)
     cluster.run(30)
-    assert cluster.story == [("disk_hangs", "a", False)]
+    assert cluster.findings == [("disk_hangs", "a", False)]
 
 
 def test_member_that_is_cut_off_does_not_hang() -> None:
@@ -65,4 +65,4 @@ def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
     cluster.run(20)
     cluster.change("b", syncs=0, sends=False, commits=False)
     cluster.run(8)
-    assert cluster.story == [("stopped", "e", False), ("disk_hangs", "b", False)]
+    assert cluster.findings == [("stopped", "e", False), ("disk_hangs", "b", False)]

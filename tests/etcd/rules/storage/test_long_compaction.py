@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(
@@ -12,7 +12,7 @@ def test_long_steps_count_unless_the_whole_disk_is_slow(steps: int, sync_ms: flo
     cluster = PolledCluster()
     cluster.change("b", sync_ms=sync_ms, measured={"compaction_steps": steps, "compaction_ms": 1_500})
     cluster.run(12)
-    assert [one.cause for one in cluster.incidents] == found
+    assert [incident.cause for incident in cluster.incidents] == found
 
 
 def test_single_step_that_blocks_applying_is_found_while_it_lasts() -> None:
@@ -20,4 +20,4 @@ def test_single_step_that_blocks_applying_is_found_while_it_lasts() -> None:
     cluster.change("b", applies=False, measured={"compact_revision": 100})
     cluster.change("ac", measured={"compact_revision": 100, "compactions": 1})
     cluster.run(12)
-    assert cluster.story == [("long_compaction", "b", False)]
+    assert cluster.findings == [("long_compaction", "b", False)]

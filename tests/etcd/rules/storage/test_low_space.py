@@ -2,7 +2,7 @@
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from tests.core.cluster.polled import QUOTA, PolledCluster
+from tests.support.polled_cluster import QUOTA, PolledCluster
 
 
 def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
@@ -21,7 +21,7 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
     for size, is_over in ((1_590_000_000, False), (1_610_000_000, False), (1_490_000_000, True)):
         cluster.change("a", used=size, size=size)
         cluster.run(20)
-        assert cluster.story == [("low_space", "", is_over)]
+        assert cluster.findings == [("low_space", "", is_over)]
 
 
 def test_database_that_gets_full_has_not_recovered() -> None:
@@ -31,7 +31,7 @@ def test_database_that_gets_full_has_not_recovered() -> None:
     assert cluster.incidents[0].severity is Severity.CRITICAL
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))
     cluster.run(20)
-    assert cluster.story == [("low_space", "", False), ("no_space", "", False)]
+    assert cluster.findings == [("low_space", "", False), ("no_space", "", False)]
 
 
 def test_database_that_is_filled_at_once_has_one_critical_incident() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.health import Health, Writes
-from tests.core.cluster.polled import QUOTA, PolledCluster
+from tests.support.polled_cluster import QUOTA, PolledCluster
 
 
 @pytest.mark.parametrize(("size", "detail"), [(QUOTA, "full database"), (1_000_000, "space alarm")])
@@ -18,4 +18,4 @@ def test_alarm_is_critical_until_it_is_disarmed_but_a_small_database_is_not_full
     cluster.change("abc", errors=(), size=1_000_000)
     cluster.run(20)
     assert cluster.state.health.level is Health.HEALTHY
-    assert cluster.story == [("no_space", "", True)]
+    assert cluster.findings == [("no_space", "", True)]

@@ -5,8 +5,8 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.polled import PolledCluster
-from tests.etcd.live.captures import played, state_at
+from tests.support.etcd.captures import played, state_at
+from tests.support.polled_cluster import PolledCluster
 
 
 def incidents_of(name: str) -> list[Incident]:
@@ -40,7 +40,7 @@ def test_single_slow_write_is_no_slow_disk() -> None:
     cluster.run(2)
     cluster.change("b", syncs=10, sync_ms=2)
     cluster.run(10)
-    assert cluster.story == []
+    assert cluster.findings == []
 
 
 def test_disk_is_fast_again_only_after_fast_writes() -> None:
@@ -50,11 +50,11 @@ def test_disk_is_fast_again_only_after_fast_writes() -> None:
     cluster.load.per_second = 0
     cluster.change("abc", syncs=0)
     cluster.run(60)
-    assert cluster.story == [("slow_disk", "b", False)]
+    assert cluster.findings == [("slow_disk", "b", False)]
     cluster.load.per_second = 5
     cluster.change("abc", syncs=10, sync_ms=2)
     cluster.run(20)
-    assert cluster.story == [("slow_disk", "b", True)]
+    assert cluster.findings == [("slow_disk", "b", True)]
 
 
 def test_incident_ends_with_the_last_slow_measurement() -> None:

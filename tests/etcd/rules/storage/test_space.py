@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.model.formatting import MB
-from tests.core.cluster.polled import QUOTA, PolledCluster
+from tests.support.polled_cluster import QUOTA, PolledCluster
 
 pytestmark = pytest.mark.slow
 
@@ -44,7 +44,7 @@ def actions(cluster: PolledCluster) -> list[str]:
 )
 def test_database_that_is_full_within_hours_has_one_incident_with_its_cause(course: Course, cause: str) -> None:
     cluster = after(course, 32 if cause == "filling_up" else 17)
-    assert cluster.story == [(cause, "", False)]
+    assert cluster.findings == [(cause, "", False)]
     assert "will be full in 2\xa0h" in cluster.state.health.findings[0].text
     assert ("delete" in actions(cluster)) == (cause == "key_flood")
 
@@ -60,7 +60,7 @@ def test_database_that_is_full_within_hours_has_one_incident_with_its_cause(cour
     ],
 )
 def test_harmless_growth_is_no_incident(course: Course) -> None:
-    assert after(course, 17).story == []
+    assert after(course, 17).findings == []
 
 
 @pytest.mark.parametrize(
@@ -76,11 +76,11 @@ def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, exp
     cluster.load.index, measured = 100_000, {"keys": keys, "compact_revision": 0}
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=measured)
     cluster.run(10)
-    assert (cluster.story, actions(cluster)) == ([("no_space", "", False)], expected)
+    assert (cluster.findings, actions(cluster)) == ([("no_space", "", False)], expected)
 
 
 def test_cause_that_is_found_later_is_that_of_the_same_incident() -> None:
     def course(at: int) -> tuple[float, int, int]:
         return 1_650 + 2 * max(0, at - 10), 50_000 + WRITES_PER_S * max(0, at - 10), 300
 
-    assert after(course, 1, step_s=2).story == [("key_flood", "", False)]
+    assert after(course, 1, step_s=2).findings == [("key_flood", "", False)]

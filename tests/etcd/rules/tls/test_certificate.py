@@ -1,7 +1,7 @@
 """Certificates that expire soon."""
 
 from helios_desktop.core.model.event_types import Severity
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() -> None:
@@ -10,7 +10,7 @@ def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() 
     for days in (40, 20, 5):
         cluster.present_certificate("b", days)
         cluster.run(3)
-        severities.append([one.severity for one in cluster.incidents])
+        severities.append([incident.severity for incident in cluster.incidents])
     assert severities == [[], [Severity.WARNING], [Severity.CRITICAL]]
     assert cluster.state.health.headline == "b needs a new certificate (5\xa0d left)"
 
@@ -25,4 +25,4 @@ def test_incident_lasts_until_each_member_has_presented_a_new_certificate() -> N
     for name, is_over in (("c", False), ("b", True)):
         cluster.present_certificate(name, 365)
         cluster.run(20)
-        assert [one.over_ns is not None for one in cluster.incidents] == [is_over]
+        assert [incident.over_ns is not None for incident in cluster.incidents] == [is_over]

@@ -29,8 +29,8 @@ from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import RaftSettings, RequestVote
 from helios_gateway.simulation.engine.simulation import Simulation
-from tests.examples import IS_FUZZING
 from tests.gateway.simulation.engine.invariants import Safety, ViolationError
+from tests.support.examples import IS_FUZZING
 
 FAST = RaftSettings(
     heartbeat_s=0.05,

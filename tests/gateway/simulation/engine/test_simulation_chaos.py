@@ -15,8 +15,8 @@ from helios_gateway.simulation.engine.reports import (
     Stopped,
 )
 from helios_gateway.simulation.engine.simulation import Simulation
-from tests.examples import IS_FUZZING
 from tests.gateway.simulation.engine.invariants import Safety
+from tests.support.examples import IS_FUZZING
 
 SEEDS = 1000 if IS_FUZZING else 6
 

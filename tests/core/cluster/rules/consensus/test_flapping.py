@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.cluster.view import end_hindsight
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 pytestmark = pytest.mark.slow
 
@@ -16,7 +16,7 @@ def test_elections_are_one_incident_with_their_count() -> None:
         cluster.change("abc", leader=leader, term=term)
         cluster.run(10)
     cluster.run(60)
-    (incident,) = (one for one in cluster.incidents if one.cause == "flapping")
+    (incident,) = (incident for incident in cluster.incidents if incident.cause == "flapping")
     assert incident.main.detail == "5 elections"
     assert incident.over_ns is not None
 
@@ -30,7 +30,7 @@ def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(s
         cluster.run(10)
     cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(5)
-    assert "flapping" not in {one.cause for one in cluster.incidents}
+    assert "flapping" not in {incident.cause for incident in cluster.incidents}
 
 
 def test_restarts_of_one_follower_explain_no_election() -> None:

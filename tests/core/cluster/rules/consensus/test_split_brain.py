@@ -1,7 +1,7 @@
 """Two leaders at once."""
 
 from helios_desktop.core.model.health import Health
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_two_leaders_of_one_term() -> None:
@@ -15,7 +15,7 @@ def test_forced_cluster_beside_the_old_one_is_a_split_brain_and_not_different_da
     cluster = PolledCluster()
     cluster.change("c", leader="c", term=3, listed="c", cut="ab", missing_revisions=4)
     cluster.run(12)
-    assert cluster.story == [("split_brain", "ac", False)]
+    assert cluster.findings == [("split_brain", "ac", False)]
 
 
 def test_old_leader_that_missed_its_removal_is_no_split_brain() -> None:
@@ -23,4 +23,4 @@ def test_old_leader_that_missed_its_removal_is_no_split_brain() -> None:
     cluster.change("a", commits=False, syncs=0, sends=False)
     cluster.change("bc", leader="b", term=3, listed="bc")
     cluster.run(15)
-    assert "split_brain" not in [one.cause for one in cluster.incidents]
+    assert "split_brain" not in [incident.cause for incident in cluster.incidents]

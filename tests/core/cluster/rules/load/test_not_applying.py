@@ -1,6 +1,6 @@
 """A member commits, but applies nothing."""
 
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_member_that_applies_nothing_is_one_incident() -> None:
@@ -10,4 +10,4 @@ def test_member_that_applies_nothing_is_one_incident() -> None:
     assert cluster.found == [("not_applying", "c")]
     cluster.change("c", applies=True)
     cluster.run(20)
-    assert cluster.story == [("not_applying", "c", True)]
+    assert cluster.findings == [("not_applying", "c", True)]

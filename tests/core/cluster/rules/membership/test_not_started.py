@@ -1,14 +1,14 @@
 """A member that was added, and never runs."""
 
 from helios_desktop.core.model.health import Health
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 def test_new_member_is_planned_work_for_a_minute() -> None:
     cluster = PolledCluster()
     cluster.load.more_members.append({"ID": "9", "peerURLs": ["http://d:2"]})
     cluster.run(50)
-    assert [one.cause for one in cluster.state.health.findings] == ["membership_change"]
+    assert [finding.cause for finding in cluster.state.health.findings] == ["membership_change"]
     assert cluster.state.health.level is Health.DEGRADED
     cluster.run(15)
-    assert [(one.cause, one.is_probable) for one in cluster.state.health.findings] == [("not_started", False)]
+    assert [(item.cause, item.is_probable) for item in cluster.state.health.findings] == [("not_started", False)]

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.timestamps import NS
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
@@ -13,7 +13,7 @@ def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int,
     for seconds in (10, ran_s, 10):
         cluster.change("c", started_s=(cluster.now_ns - began_ns) // NS)
         cluster.run(seconds)
-    assert [one.main.is_probable for one in cluster.incidents if one.cause == "crash_loop"] == [True] * is_loop
+    assert [item.main.is_probable for item in cluster.incidents if item.cause == "crash_loop"] == [True] * is_loop
 
 
 @pytest.mark.parametrize(("turns", "looping"), [("a b c", ""), ("a b c a", ""), ("abc abc", ""), ("a b c a b", "ab")])

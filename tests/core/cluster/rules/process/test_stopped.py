@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.polled import PolledCluster
+from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.parametrize(
@@ -15,7 +15,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     cluster = PolledCluster()
     cluster.connect("c", Phase.BACKOFF, failure)
     cluster.run(15)
-    assert [(one.main.cause_text, one.nodes) for one in cluster.incidents] == [(cause, ("c",))]
+    assert [(incident.main.cause_text, incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
 
 
 def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
@@ -24,7 +24,7 @@ def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
     cluster.run(15)
     cluster.connect("c")
     cluster.run(15)
-    assert [one.main.cause_text for one in cluster.incidents] == ["unreachable"]
+    assert [incident.main.cause_text for incident in cluster.incidents] == ["unreachable"]
 
 
 def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
@@ -41,4 +41,4 @@ def test_incident_has_the_fewest_votes() -> None:
     for name in "cb":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
         cluster.run(20)
-    assert [(one.nodes, one.votes and one.votes.left) for one in cluster.incidents] == [(("b", "c"), 1)]
+    assert [(item.nodes, item.votes and item.votes.left) for item in cluster.incidents] == [(("b", "c"), 1)]

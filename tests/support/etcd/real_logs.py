@@ -12,7 +12,7 @@ from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LogHistory
 from helios_desktop.etcd.logs.parse.parser import parse_log
 
-REAL: Final = Path(__file__).with_name("real")
+REAL: Final = Path(__file__).parents[2] / "etcd/logs/real"
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
-from tests.core.cluster.scene import Scene
+from tests.support.fold_driver import FoldDriver
 
 QUOTA = 2_000_000_000
 _FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
@@ -81,7 +81,7 @@ class _Load:
     more_members: list[dict[str, object]] = field(default_factory=list)
 
 
-class PolledCluster(Scene):
+class PolledCluster(FoldDriver):
     """Members called a, b and so on, at the addresses `a:1`, …. At first `a` leads, and all is calm."""
 
     def __init__(self, size: int = 3, calm_s: int = 10, *, connecting: str = "") -> None:
@@ -157,8 +157,8 @@ class PolledCluster(Scene):
         revision = member.applied_index - member.missing_revisions
         header = {"member_id": str(member.number), "cluster_id": "7", "revision": str(revision)}
         listed = [
-            {"ID": str(one.number), "name": name, "isLearner": one.is_learner, "clientURLs": [f"http://{name}:1"]}
-            for name, one in self.members.items()
+            {"ID": str(item.number), "name": name, "isLearner": item.is_learner, "clientURLs": [f"http://{name}:1"]}
+            for name, item in self.members.items()
             if name in (member.listed or name)
         ]
         self.respond(member.name, MEMBER_LIST, {"header": header, "members": [*listed, *self.load.more_members]})
@@ -175,8 +175,12 @@ class PolledCluster(Scene):
         self.respond(member.name, STATUS, {"took_ms": member.took_ms, "response": response})
 
     def _scrape(self, member: Member) -> metrics.Scrape:
-        others = [one for one in self.members.values() if one is not member]
-        linked = [one for one in others if one.responds and one.name not in member.cut and member.name not in one.cut]
+        others = [item for item in self.members.values() if item is not member]
+        linked = [
+            other
+            for other in others
+            if other.responds and other.name not in member.cut and member.name not in other.cut
+        ]
         limit_s = next(2**power / 1000 for power in range(20) if 2**power >= member.sync_ms)
         values: dict[str, float] = {
             metrics.SIZE: member.size,
@@ -189,7 +193,7 @@ class PolledCluster(Scene):
             metrics.SYNC_SECONDS: member.syncs * member.sync_ms / 1000,
             f'{_FSYNC}{{le="{limit_s}"}}': member.syncs,
             f'{_FSYNC}{{le="+Inf"}}': member.syncs,
-            metrics.LINK_HEARTBEATS: 2 * _LINK_BYTES_PER_S * sum(one.name not in member.stale for one in linked),
+            metrics.LINK_HEARTBEATS: 2 * _LINK_BYTES_PER_S * sum(item.name not in member.stale for item in linked),
         }
         for peer in linked:
             if member.leader == peer.leader and member.leader in (member.name, peer.name):
@@ -201,7 +205,7 @@ class PolledCluster(Scene):
                 values |= {name % "count": 2, name % "sum": 2 * member.round_trip_ms / 1000}
         values = {name: value for name, value in values.items() if value}
         values |= {
-            name: member.measured[one.field] for name, one in metrics.FIELDS.items() if one.field in member.measured
+            name: member.measured[item.field] for name, item in metrics.FIELDS.items() if item.field in member.measured
         }
         uptime_s = self._seconds - member.started_s
         interval_ms = 2_000 if self._seconds else None
@@ -213,7 +217,7 @@ class PolledCluster(Scene):
     def found(self) -> list[tuple[str, str]]:
         """The present findings of causes with their members, such as `("slow_disk", "ab")`."""
         effects = ("no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "leader_change")
-        return [(one.cause, "".join(one.nodes)) for one in self.state.health.findings if one.cause not in effects]
+        return [(item.cause, "".join(item.nodes)) for item in self.state.health.findings if item.cause not in effects]
 
     @property
     def incidents(self) -> list[Incident]:
@@ -221,7 +225,7 @@ class PolledCluster(Scene):
         return list({event.body.key: event.body for event in self.events if isinstance(event.body, Incident)}.values())
 
     @property
-    def story(self) -> list[tuple[str, str, bool]]:
+    def findings(self) -> list[tuple[str, str, bool]]:
         """The cause and the members of the faults so far, and whether they are over."""
         parts = (part for incident in self.incidents for part in parts_of(incident.faults))
         return [(part[0].cause, "".join(nodes_of(part)), all(fault.until_ns for fault in part)) for part in parts]

@@ -67,7 +67,7 @@ class SpyMonitor(Monitor):
         self.disconnects += 1
 
 
-class Story:
+class FakeCluster:
     """The messages of the gateways of one cluster, on a clock that the test moves; by default one, of the demo.
 
     A `appender` must be open, and its run must have begun at `start_s`.
@@ -191,10 +191,10 @@ class FakeHost:
         if self.error:
             raise RecordingError(self.error)
 
-    def open(self, story: Story) -> OpenCluster:
+    def open(self, fake: FakeCluster) -> OpenCluster:
         """Let a cluster be open."""
-        opened = OpenCluster(story.monitor.config)
-        opened.monitor = story.monitor
+        opened = OpenCluster(fake.monitor.config)
+        opened.monitor = fake.monitor
         self.opened = (*self.opened, opened)
         return opened
 
@@ -212,8 +212,8 @@ def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | Non
         view.navigator.show(cluster)
 
 
-def view_of(story: Story, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
+def view_of(fake: FakeCluster, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
     """Return what the parts of a window that shows this cluster share."""
     view = ViewContext(DARK, times)
-    show(view, story.monitor)
+    show(view, fake.monitor)
     return view

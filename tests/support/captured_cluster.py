@@ -12,8 +12,8 @@ from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
-from tests.core.cluster.scene import START_S, captured
-from tests.qt.scene import NS, Story
+from tests.support.fakes import NS, FakeCluster
+from tests.support.fold_driver import START_S, captured
 
 CAPTURES: Final = Path(__file__).parents[1] / "fixtures" / "captures"
 GATEWAYS: Final = {"node-1": "10.20.0.11:8443", "node-2": "10.20.0.12:8443", "node-3": "10.20.0.13:8443"}
@@ -33,28 +33,28 @@ FOLLOWER: Final = _statuses("steady_follower_60s_header.jsonl")
 ANSWERS: Final = json.loads((CAPTURES / "rest_leader.json").read_text("utf-8"))
 
 
-def replay(story: Story, capture: str, observer: str, until_s: float) -> None:
+def replay(fake: FakeCluster, capture: str, observer: str, until_s: float) -> None:
     """Let `observer` see what the one gateway of a captured scenario sent until then, with pings and their pongs."""
     for observation in captured(CAPTURES / capture):
         at_s = observation.received_ns / NS - START_S
         if at_s > until_s:
             break
-        story.now_s = START_S + at_s
-        story.see(replace(observation, observer=observer if observation.observer else ""))
+        fake.now_s = START_S + at_s
+        fake.see(replace(observation, observer=observer if observation.observer else ""))
         if observation.kind is Kind.TICK and round(at_s) % BEAT_S == 0:
-            pong(story, observer)
+            pong(fake, observer)
 
 
-def pong(story: Story, observer: str) -> None:
+def pong(fake: FakeCluster, observer: str) -> None:
     """Let a ping be answered within two milliseconds."""
-    story.see(Observation(observer, 1, story.now_ns, Kind.SENT, PING_FRAME))
-    story.now_s += 0.0018
-    stamp = moment(story.now_ns + 4_000_000, TimeStyle.UTC).isoformat()
-    story.see(Observation(observer, 1, story.now_ns, Kind.FRAME, json.dumps({"type": "pong", "timestamp": stamp})))
+    fake.see(Observation(observer, 1, fake.now_ns, Kind.SENT, PING_FRAME))
+    fake.now_s += 0.0018
+    stamp = moment(fake.now_ns + 4_000_000, TimeStyle.UTC).isoformat()
+    fake.see(Observation(observer, 1, fake.now_ns, Kind.FRAME, json.dumps({"type": "pong", "timestamp": stamp})))
 
 
 class RealCluster:
-    """Nodes, of which some have gateways that `story` observes. Set `leaders`, `down` and `term`, then `run`.
+    """Nodes, of which some have gateways that `fake` observes. Set `leaders`, `down` and `term`, then `run`.
 
     leaders: who says that it leads; more than one is what Raft rules out
     polled:  nodes whose gateway reports its status only over REST
@@ -62,7 +62,7 @@ class RealCluster:
 
     def __init__(self, *observed: str, name: str = "prod-eu", environment: str = "PROD") -> None:
         self.observed = observed or tuple(GATEWAYS)
-        self.story = Story(
+        self.fake = FakeCluster(
             *(f"http://{GATEWAYS[node]}" for node in self.observed), name=name, environment=environment, start_s=START_S
         )
         self.leaders: tuple[str, ...] = ("node-3",)
@@ -78,33 +78,33 @@ class RealCluster:
         """Let these gateways' sessions go live, as far as that is up to the connection."""
         for node in nodes or self.observed:
             for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
-                self.story.phase(GATEWAYS[node], phase, token_expires_at_ns=self.story.now_ns + 900 * NS)
-            pong(self.story, GATEWAYS[node])
+                self.fake.phase(GATEWAYS[node], phase, token_expires_at_ns=self.fake.now_ns + 900 * NS)
+            pong(self.fake, GATEWAYS[node])
 
     def lose(self, node: str, cause: Cause, **more: Any) -> None:
         """Let a gateway's connection fail, and the next attempt come soon."""
-        retry_at_ns = self.story.now_ns + 8 * NS
-        self.story.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **more)
+        retry_at_ns = self.fake.now_ns + 8 * NS
+        self.fake.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **more)
 
     def run(self, seconds: int) -> None:
         """Let time pass: beats, pings, and every answer over REST that is asked for by then."""
         for _second in range(seconds):
-            self.story.now_s = float(int(self.story.now_s) + 1)
-            self.story.tick()
-            self._beat = int(self.story.now_s - START_S)
-            self._contact_s |= dict.fromkeys(GATEWAYS.keys() - self.down, int(self.story.now_s))
+            self.fake.now_s = float(int(self.fake.now_s) + 1)
+            self.fake.tick()
+            self._beat = int(self.fake.now_s - START_S)
+            self._contact_s |= dict.fromkeys(GATEWAYS.keys() - self.down, int(self.fake.now_s))
             for number, node in enumerate(self.observed):
                 if node not in self.down and self._phase(node) in {Phase.LIVE, Phase.POLLING}:
                     self._second(node, (self._beat + number) % BEAT_S)
-        self.story.now_s += 0.4
+        self.fake.now_s += 0.4
 
     def status(self, node: str) -> None:
         """Let a gateway report its status now, over the WebSocket or REST."""
         text = json.dumps({"type": "status_update", "timestamp": self._stamp(), "data": self.data(node)})
         if node in self.polled:
-            self.story.rest(GATEWAYS[node], RestCall.STATUS, json.dumps(self.data(node)))
+            self.fake.rest(GATEWAYS[node], RestCall.STATUS, json.dumps(self.data(node)))
         else:
-            self.story.see(Observation(GATEWAYS[node], 1, self.story.now_ns, Kind.FRAME, text))
+            self.fake.see(Observation(GATEWAYS[node], 1, self.fake.now_ns, Kind.FRAME, text))
 
     def answer(self, node: str, call: RestCall) -> None:
         """Let a gateway answer a call over REST as the captured leader did, of this node."""
@@ -115,11 +115,11 @@ class RealCluster:
         if call is RestCall.UPTIME_HISTORY:
             body["node_id"] = node
             body["stats"] |= {"total_restarts": 2, "total_crashes": 1}
-        self.story.rest(GATEWAYS[node], call, json.dumps(body))
+        self.fake.rest(GATEWAYS[node], call, json.dumps(body))
 
     def commit_of(self, node: str) -> int:
         """What its commit index is now, give or take a few entries."""
-        return 104_000 + int(_ENTRIES_A_SECOND * (self.story.now_s - START_S))
+        return 104_000 + int(_ENTRIES_A_SECOND * (self.fake.now_s - START_S))
 
     def data(self, node: str) -> dict[str, Any]:
         """A captured status of a leader or a follower, as this node would report it now."""
@@ -137,7 +137,7 @@ class RealCluster:
                 entry["latency"] |= {"last_contact_unix": self._contact_s[peer]}
             if leads and peer in self.down:
                 entry["latency"] |= {"reachable": False, "consecutive_errors": 31, "connection_healthy": False}
-        up_ms = int((self.story.now_s - self._began_s) * 1000)
+        up_ms = int((self.fake.now_s - self._began_s) * 1000)
         status["uptime"] = f"{up_ms / 1000:.3f}s"
         status["uptime_stats"] |= {"current_uptime_ms": up_ms, "total_uptime_ms": up_ms}
         status["snapshot"] |= {
@@ -151,7 +151,7 @@ class RealCluster:
         if second == 0:
             self.status(node)
             if node not in self.polled:
-                pong(self.story, GATEWAYS[node])
+                pong(self.fake, GATEWAYS[node])
         if second == 2 and node in self.leaders:
             self.answer(node, RestCall.LATENCY)
         if self._beat % 60 == 4:
@@ -175,8 +175,8 @@ class RealCluster:
         return status
 
     def _phase(self, node: str) -> Phase:
-        observer = self.story.monitor.state.observers.get(GATEWAYS[node])
+        observer = self.fake.monitor.state.observers.get(GATEWAYS[node])
         return Phase.IDLE if observer is None else observer.connection.phase
 
     def _stamp(self) -> str:
-        return moment(self.story.now_ns, TimeStyle.UTC).isoformat()
+        return moment(self.fake.now_ns, TimeStyle.UTC).isoformat()

@@ -11,7 +11,7 @@ from helios_desktop.etcd.logs.parse.parser import parse_log
 ZERO_NS: Final = 1_790_000_000 * NS
 
 
-def said(at_s: float, msg: str, fields: Mapping[str, object] = {}, level: str = "warn") -> tuple[float, str]:
+def logged(at_s: float, msg: str, fields: Mapping[str, object] = {}, level: str = "warn") -> tuple[float, str]:
     """Return a line with its time."""
     line = {
         "level": level,
@@ -23,15 +23,15 @@ def said(at_s: float, msg: str, fields: Mapping[str, object] = {}, level: str = 
 
 
 def start(at_s: float, version: str = "3.5.16", name: str = "a") -> tuple[float, str]:
-    return said(at_s, "starting an etcd server", {"name": name, "etcd-version": version}, "info")
+    return logged(at_s, "starting an etcd server", {"name": name, "etcd-version": version}, "info")
 
 
 def ready(at_s: float) -> tuple[float, str]:
-    return said(at_s, "ready to serve client requests", level="info")
+    return logged(at_s, "ready to serve client requests", level="info")
 
 
 def fatal(at_s: float, error: str, msg: str = "discovery failed") -> tuple[float, str]:
-    return said(at_s, msg, {"error": error} if error else {}, "fatal")
+    return logged(at_s, msg, {"error": error} if error else {}, "fatal")
 
 
 def text_of(lines: Iterable[tuple[float, str]]) -> str:

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import aiohttp
 
-from tests.programs import missing, skip_unless_ci
+from tests.support.programs import missing, skip_unless_ci
 from tests.support.waiting import until
 
 _OPTIONS: Final = (
@@ -90,7 +90,7 @@ async def browsing(profile: Path) -> AsyncIterator[Page]:
         port = line.split("/")[2]
         async with aiohttp.ClientSession() as http:
             async with http.get(f"http://{port}/json/list") as answer:
-                (target,) = (one for one in json.loads(await answer.text()) if one["type"] == "page")
+                (target,) = (load for load in json.loads(await answer.text()) if load["type"] == "page")
             async with http.ws_connect(target["webSocketDebuggerUrl"], max_msg_size=0) as socket:
                 yield Page(socket)
     finally:

@@ -1,16 +1,16 @@
-"""A scene with one gateway that follows the guide."""
+"""A `FoldDriver` with one gateway that follows the guide."""
 
 from typing import Any
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, Stat
-from tests.core.cluster.scene import Scene
-from tests.guide_server import EXAMPLES
+from tests.support.fold_driver import FoldDriver
+from tests.support.guide_server import EXAMPLES
 
 GATEWAY = "gateway:8080"
 
 
-class Guide(Scene):
-    """A scene in which node1 sends the guide's status every 5 s."""
+class Guide(FoldDriver):
+    """A driver to which node1 sends the guide's status every 5 s."""
 
     def __init__(self, **fields: Any) -> None:
         super().__init__()

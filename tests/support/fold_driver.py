@@ -68,7 +68,7 @@ def keep(events: list[Event], reported: Iterable[Event]) -> None:
         events[place : place + 1] = [event]
 
 
-class Scene:
+class FoldDriver:
     """Folds observations. The time passes only in `wait`. Each call returns the events that it caused."""
 
     def __init__(self) -> None:
@@ -203,7 +203,7 @@ class Scene:
     @property
     def commit_index(self) -> int | None:
         """The commit index in the latest status that was applied."""
-        statuses = [one.report.status for one in self.state.observers.values() if one.report.status is not None]
+        statuses = [item.report.status for item in self.state.observers.values() if item.report.status is not None]
         return max(statuses, key=lambda status: status.at_ns).value.commit_index
 
     def node(self, name: str) -> NodeState:
@@ -216,12 +216,12 @@ def types(events: tuple[Event, ...] | list[Event]) -> list[str]:
     return [event.type for event in events if event.type not in ("status", "status_update")]
 
 
-def three_live() -> Scene:
+def three_live() -> FoldDriver:
     """Return a cluster of three members, each with its own gateway. node1 is leader in term 1."""
-    scene = Scene()
-    scene.live(*THREE)
-    scene.beat()
-    return scene
+    driver = FoldDriver()
+    driver.live(*THREE)
+    driver.beat()
+    return driver
 
 
 def captured(path: Path) -> list[Observation]:

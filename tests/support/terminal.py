@@ -13,7 +13,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.etcd.live.captures import START_NS, observations
+from tests.support.etcd.captures import START_NS, observations
 
 DOMAIN = ".eu-west-1.compute.internal"
 REAL_NAMES = {"n1": f"ip-10-0-12-214{DOMAIN}", "n2": f"ip-10-0-13-87{DOMAIN}", "n3": f"ip-10-0-11-35{DOMAIN}"}
@@ -55,5 +55,5 @@ def captured(
 def screen(monitor: Monitor, width: int = 120, height: int = 35, choices: Choices | None = None) -> str:
     """Return the text of the view, with ordinary spaces."""
     lines = page(ViewReader(monitor).take(), choices or Choices(), [], width, height)
-    assert [one.cell_length for one in lines] == [width] * height
-    return "\n".join(one.plain for one in lines).replace("\xa0", " ")
+    assert [line.cell_length for line in lines] == [width] * height
+    return "\n".join(line.plain for line in lines).replace("\xa0", " ")

@@ -21,7 +21,7 @@ from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.metrics import LINK_HEARTBEATS, RECEIVED, SENT, Scrape
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
-from tests.etcd.live.captures import START_NS
+from tests.support.etcd.captures import START_NS
 
 
 class PolledCluster:

@@ -23,7 +23,7 @@ import trustme
 from helios_desktop.core.model.timestamps import format_timestamp
 from tests.e2e.etcd.logs import LoggedTruth, parse_logs
 from tests.e2e.etcd.network import PeerNetwork
-from tests.programs import find_server
+from tests.support.programs import find_server
 from tests.support.waiting import until
 
 ETCD: Final = find_server("etcd", "etcd")
@@ -302,7 +302,7 @@ class Cluster:
     async def member_id(self, member: EtcdMember) -> str:
         """Return the id of a member, as the JSON API expects it."""
         listed = (await self.call("cluster/member/list"))["members"]
-        return next(str(one["ID"]) for one in listed if member.peer_url in one["peerURLs"])
+        return next(str(item["ID"]) for item in listed if member.peer_url in item["peerURLs"])
 
     async def add_learner(self, name: str, replaced: EtcdMember | None = None) -> EtcdMember:
         """Add a learner, with a new address or that of a removed member, and return it. `restart` starts it."""
@@ -331,7 +331,7 @@ class Cluster:
     async def remove_member(self, member: EtcdMember) -> None:
         """Remove a member from the cluster. Its process exits by itself."""
         # The member itself can stop before it responds.
-        other = next(one for one in self.members.values() if one is not member and one.is_running)
+        other = next(item for item in self.members.values() if item is not member and item.is_running)
         await self.call("cluster/member/remove", {"ID": await self.member_id(member)}, other)
         await until(lambda: not member.is_running)
         del self.members[member.name]

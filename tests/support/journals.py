@@ -46,7 +46,7 @@ def status(second: float, *, term: int = 5, leader: str = "node1", commit: int =
     return frame(second, {"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": data})
 
 
-def story(seconds: int, *, elections: Sequence[int] = (), writes_s: int = 10**9) -> list[Observation]:
+def scenario(seconds: int, *, elections: Sequence[int] = (), writes_s: int = 10**9) -> list[Observation]:
     """Return the observations of a connection with one status per second, and a new leader at each of `elections`.
 
     writes_s: the writes end after so many seconds

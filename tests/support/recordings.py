@@ -10,7 +10,7 @@ from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.qt.scene import NS, START_S, Story
+from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.waiting import until
 
 NODES = ("node1", "node2", "node3")
@@ -20,9 +20,9 @@ ELECTION_S = 20
 """After the beginning of the second run: node1 stops, there is no leader for two seconds, then node2 is leader."""
 
 
-async def begin(path: Path, start_s: float = START_S) -> Story:
+async def begin(path: Path, start_s: float = START_S) -> FakeCluster:
     """Record a cluster of which nothing is known yet."""
-    return Story(start_s=start_s, appender=await open_recorder(path, start_s))
+    return FakeCluster(start_s=start_s, appender=await open_recorder(path, start_s))
 
 
 async def open_recorder(path: Path, start_s: float = START_S) -> JournalAppender:
@@ -34,51 +34,53 @@ async def open_recorder(path: Path, start_s: float = START_S) -> JournalAppender
     return appender
 
 
-def go_on(story: Story, seconds: int, *, leader: str = "node1", term: int = 4, nodes: tuple[str, ...] = NODES) -> None:
+def go_on(
+    fake: FakeCluster, seconds: int, *, leader: str = "node1", term: int = 4, nodes: tuple[str, ...] = NODES
+) -> None:
     """Let so many seconds go by: a tick each, and a status of each node every five."""
     for second in range(seconds):
-        story.now_s += 1
-        story.tick()
+        fake.now_s += 1
+        fake.tick()
         if second % 5 == 0:
             for node in nodes:
-                story.status(node, leader=leader, term=term, commit=104_221 + round(story.now_s - START_S))
+                fake.status(node, leader=leader, term=term, commit=104_221 + round(fake.now_s - START_S))
 
 
-def elect(story: Story) -> None:
+def elect(fake: FakeCluster) -> None:
     """Let node1 be lost and node2 be elected two seconds later."""
-    story.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    story.now_s += 0.1
+    fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    fake.now_s += 0.1
     for node in NODES[1:]:
-        story.frame(node, "status", {"node_id": node, "state": "Candidate", "term": 5, "leader": "", "peers": []})
-    story.now_s += 0.9
-    story.tick()
-    story.now_s += 1
+        fake.frame(node, "status", {"node_id": node, "state": "Candidate", "term": 5, "leader": "", "peers": []})
+    fake.now_s += 0.9
+    fake.tick()
+    fake.now_s += 1
     for node in NODES[1:]:
-        story.status(node, leader="node2", term=5)
+        fake.status(node, leader="node2", term=5)
 
 
-async def journal(path: Path) -> Story:
+async def journal(path: Path) -> FakeCluster:
     """Two runs: the second one goes on. Its monitor is live, and must be closed by `close_recording`."""
     first = await begin(path)
     first.go_live()
     go_on(first, FIRST_RUN_S)
     await first.monitor.close_recording()
-    story = await begin(path, START_S + FIRST_RUN_S + BETWEEN_S)
-    story.go_live()
-    go_on(story, ELECTION_S)
-    elect(story)
-    go_on(story, ELECTION_S, leader="node2", term=5, nodes=NODES[1:])
-    return story
+    fake = await begin(path, START_S + FIRST_RUN_S + BETWEEN_S)
+    fake.go_live()
+    go_on(fake, ELECTION_S)
+    elect(fake)
+    go_on(fake, ELECTION_S, leader="node2", term=5, nodes=NODES[1:])
+    return fake
 
 
-async def written(story: Story) -> Path:
+async def written(fake: FakeCluster) -> Path:
     """Wait until everything is on the disk, and return the path."""
-    path = story.monitor.recording_path
+    path = fake.monitor.recording_path
     assert path is not None
 
     def is_there() -> bool:
-        status = story.monitor.recording
-        return status is not None and status.is_recording and status.last_event >= story.monitor.log.end - 1
+        status = fake.monitor.recording
+        return status is not None and status.is_recording and status.last_event >= fake.monitor.log.end - 1
 
     await until(is_there)
     return path

@@ -78,7 +78,7 @@ class FakeMember:
 
     def count(self, call: Call) -> int:
         """Return how often it has received a call."""
-        return sum(one is call for one, _request in self.calls)
+        return sum(item is call for item, _request in self.calls)
 
     def reply(self, call: Call, token: object) -> Reply:
         """Return what it responds."""
@@ -172,7 +172,7 @@ class Watched:
     @property
     def phases(self) -> list[tuple[Phase, Cause]]:
         """The phases of the connection."""
-        changes = [connection_change(one) for one in self.observations if one.kind is Kind.CONNECTION]
+        changes = [connection_change(item) for item in self.observations if item.kind is Kind.CONNECTION]
         return [(change.phase, change.cause) for change in changes]
 
     @property
@@ -186,12 +186,12 @@ class Watched:
     @property
     def has_metrics(self) -> bool:
         """Whether metrics were observed."""
-        return any(one.source == METRICS for one in self.observations)
+        return any(observation.source == METRICS for observation in self.observations)
 
     @property
     def statuses(self) -> list[dict[str, Any]]:
         """The statuses; empty for one that timed out."""
-        return [json.loads(one.text).get("response", {}) for one in self.observations if one.source == STATUS]
+        return [json.loads(item.text).get("response", {}) for item in self.observations if item.source == STATUS]
 
     @property
     def leaders(self) -> list[str]:

@@ -68,6 +68,8 @@ def check_headers(connection: sqlite3.Connection) -> None:
     for before, after in pairwise(headers):
         assert before.last_seq < after.first_seq
         assert before.end_event <= after.first_event
-    assert event_numbers(connection) == [number for one in headers for number in range(one.first_event, one.end_event)]
+    assert event_numbers(connection) == [
+        number for header in headers for number in range(header.first_event, header.end_event)
+    ]
     ends = connection.execute("SELECT seq FROM checkpoint UNION SELECT first_seq - 1 FROM run").fetchall()
     assert not [end for (end,) in ends for header in headers if header.first_seq <= end < header.last_seq]

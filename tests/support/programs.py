@@ -35,7 +35,7 @@ def find_server(package: str, program: str) -> str:
 
     A variable such as HELIOS_ETCD names its folder. Without it, `packaging/get-servers.sh` comes first, then PATH.
     """
-    unpacked = Path(__file__).parents[1] / "build" / package / "usr"
+    unpacked = Path(__file__).parents[2] / "build" / package / "usr"
     folders = os.pathsep.join([str(unpacked / "bin"), str(unpacked / "sbin"), *os.get_exec_path()])
     return shutil.which(program, path=os.environ.get(f"HELIOS_{package.upper()}") or folders) or ""
 
