@@ -130,9 +130,11 @@ def _is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
 
 
 def _is_last(evidence: Evidence, rise: Rise) -> bool:
-    """Return whether a status shows that no write followed. A pushed change of a role does not."""
+    """Return whether a status shows that no write followed. A pushed role or a member that is behind does not."""
     gap_ns = _least_pause_ns(evidence)
-    statuses = (status for status in map(evidence.status, evidence.valid) if status and status.progress is not None)
+    statuses = (
+        status for status in map(evidence.status, evidence.valid) if status and (status.progress or 0) >= rise.progress
+    )
     return any(status.at_ns >= rise.at_ns + (0 if status.has_leader is False else gap_ns) for status in statuses)
 
 
@@ -297,7 +299,9 @@ def _paused_until_ns(evidence: Evidence, since_ns: int, rise: Rise) -> int:
     elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= rise.term), default=since_ns)
     if elected_ns - since_ns > ELECTION_NS + period_ns or not _shows_pause_of_all(evidence, rise):
         return 0
-    waiting = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
+    written = max((other.progress for other in evidence.state.writes.rises if other.at_ns < rise.at_ns), default=0)
+    current = (status for status in statuses if (status.progress or 0) >= written)
+    waiting = (status for status in current if status.at_ns < elected_ns or status.uncommitted)
     until_ns = min(rise.after_ns, max((status.after_ns for status in waiting), default=0))
     return until_ns if until_ns - since_ns >= _least_pause_ns(evidence) else 0
 

@@ -21,14 +21,15 @@ _ALWAYS_SLOW_MS: Final = 350.0
 """Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
 LASTS_NS: Final = 5 * NS // 2
 """How long round trips must be slow, or requests must work again, to count. Our choice, to ignore single spikes."""
-MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
+_HALF_OF_SAMPLES: Final = 50
+_MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
 _MAX_DELAY_NS: Final = 10 * NS  # our choice: the time with a heartbeat of 200 ms, and no writes
 _MIN_LOSSY: Final = 4
 """Our choice: in a short cut, only the intervals at the two ends have both successful and failed requests."""
 
 
 class Interval(NamedTuple):
-    """The requests to one follower between two reports. `typical_ms` is 0 if none was answered."""
+    """The requests to one follower between two reports. `typical_ms` is 0 if it is unknown."""
 
     since_ns: int
     at_ns: int
@@ -40,7 +41,7 @@ class Interval(NamedTuple):
     @property
     def delay_ns(self) -> int:
         """How much later than the round trips `typical_ms` changes: the time for half of the hundred requests."""
-        return min(_MAX_DELAY_NS, 50 * (self.at_ns - self.since_ns) // max(1, self.answered))
+        return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
 
 Links = Mapping[str, Sequence[Interval]]
@@ -77,7 +78,13 @@ def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the last intervals if their round trips have been slow for some time; otherwise none."""
     slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
-    return slow if len(slow) >= MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
+    return slow if len(slow) >= _MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
+
+
+def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
+    """Return whether the last round trips were faster, and the median is no longer that from before an absence."""
+    is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
+    return is_current and all(0 < interval.typical_ms < below_ms for interval in intervals[-_MIN_SLOW:])
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:

@@ -37,6 +37,7 @@ _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+_LATE_MS: Final = 250.0  # no shorter round trip counts as slow
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """A peer that takes so long counts as lost."""
 
@@ -125,13 +126,13 @@ def _with_counts(
 
 
 def _typical_ms(stats: Stats) -> float:
-    """Return how long the peer itself needs for a request.
+    """Return how long the peer itself needs for a request; 0 if that is unknown.
 
     Requests that hung while it was lost end up to a minute after its return, and can then be most of the samples.
-    Beside those, only the fastest shows how long new requests take.
+    Beside those, only a minimum that is late too says something about new requests.
     """
     if (stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms) >= _HUNG_MS:
-        return stats.min_value_ms
+        return stats.min_value_ms if stats.min_value_ms >= _LATE_MS else 0
     return stats.avg_value_ms if stats.p50_value_ms is None else stats.p50_value_ms
 
 

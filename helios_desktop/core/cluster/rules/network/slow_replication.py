@@ -9,7 +9,7 @@ from statistics import median
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.round_trips import MIN_SLOW, find_intervals, slow_intervals
+from helios_desktop.core.cluster.health.round_trips import find_intervals, is_fast, slow_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_round_trips
@@ -35,9 +35,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             bad[peer] = replace(slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=slow[-1].delay_ns)
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
-    is_good = {
-        peer: all(0 < last.typical_ms < good_ms for last in intervals[-MIN_SLOW:]) for peer, intervals in links.items()
-    }
+    is_good = {peer: is_fast(intervals, good_ms) for peer, intervals in links.items()}
     return blame(facts, "slow_replication", bad, is_good)
 
 
