@@ -266,14 +266,12 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     after_ns = max(outage.lasted_ns + evidence.capabilities.status_period_ns // 4, outage.began_ns[1])
     rise = next((rise for rise in rises if rise.at_ns > after_ns), None)
     if rise is not None and leadership.exists is not False:
-        is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
-        paused_ns = rise.after_ns if outage.shortest_ns else _paused_until_ns(evidence, outage.began_ns[1], rise)
-        lasted_ns = max(outage.lasted_ns, paused_ns if is_first else 0)
+        if was_busy and not _has_missed_writes(evidence, outage.began_ns[1]):
+            paused_ns = rise.after_ns if outage.shortest_ns else _paused_until_ns(evidence, outage.began_ns[1], rise)
+            outage = replace(outage, lasted_ns=max(outage.lasted_ns, paused_ns))
         is_found_late = evidence.now_ns - rise.at_ns > evidence.capabilities.status_period_ns
-        return replace(
-            outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy or is_found_late else evidence.now_ns
-        )
-    # The last status of a dead leader counts as valid again during each attempt to connect to it.
+        return replace(outage, ended_ns=rise.at_ns if was_busy or is_found_late else evidence.now_ns)
+    # The last status of a dead leader still counts as valid until an attempt to connect to it has failed.
     own = evidence.valid.get(leadership.leader or "")
     is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < evidence.now_ns
     can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked and not is_outdated

@@ -123,3 +123,23 @@ def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_o
     cluster.load.per_second *= are_applied
     cluster.run(2)
     assert cluster.state.health.writes is (Writes.WORKING if are_applied else Writes.UNKNOWN)
+
+
+def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> None:
+    driver = FoldDriver()
+    driver.live("node2")
+    for role, term, commit in (("Candidate", 2, 100), ("Follower", 3, 100), ("Follower", 3, 101)):
+        driver.real_status("node2", role, term, commit)
+        driver.wait(5)
+    (outage,) = driver.state.outages
+    assert (outage.shortest_ns, outage.ended_ns is None) == (0, False)
+
+
+def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
+    driver = FoldDriver()
+    driver.live("node2", "node3")
+    for second in range(0, 100, 5):
+        for node in ("node2", "node3"):
+            driver.real_status(node, term=1 + (second >= 70), commit=100 + min(second, 60) + max(0, second - 85))
+        driver.wait(5)
+    assert [outage.is_serious for outage in driver.state.outages] == [False]
