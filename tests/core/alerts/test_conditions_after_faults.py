@@ -168,6 +168,9 @@ def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway
     assert {name: member.role for name, member in state.health.members.items()} == {
         name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE
     }
+    # Several elections count as unstable for a minute, and their incident closes half a minute later.
+    was_unstable = any(fault.cause == "flapping" for incident in state.open_incidents for fault in incident.faults)
+    cluster.go(30 * was_unstable)
     assert is_lost or not cluster.alerts.active
     assert [gap for gap in state.gaps if gap.until_ns is None] == []
 

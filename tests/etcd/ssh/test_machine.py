@@ -211,7 +211,10 @@ async def test_command_never_gets_a_sudo_password_that_is_no_longer_needed(lapto
 
 _PROGRAM = """
 import asyncio
+from helios_desktop.plugins import register_plugins
 from tests.etcd.ssh.test_machine import machines_of
+
+register_plugins()
 
 async def wait(*_question):
     print(flush=True)

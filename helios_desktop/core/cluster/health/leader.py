@@ -166,10 +166,8 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
     if is_reported_stopped(observer):
         return False
     # If the member stopped together with its server, the others notice that soon.
-    return (
-        not observer.is_refused
-        or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
-    )
+    has_ended = observer.is_refused or observer.report.stopped is not None
+    return not has_ended or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
 
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:

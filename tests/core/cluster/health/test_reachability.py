@@ -170,3 +170,16 @@ def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
     health = cluster.state.health
     assert (health.level is Health.CRITICAL) is are_stopped
     assert [health.members[name].is_lost for name in "bc"] == [are_stopped, are_stopped]
+
+
+def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> None:
+    driver = FoldDriver()
+    driver.live(*THREE)
+    driver.beat()
+    driver.wait(1)
+    driver.frame("node1", "error", STOPPED)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, attempt=1)
+    driver.beat(but=("node1",))
+    driver.wait(1)
+    assert driver.state.health.members["node1"].is_lost
+    assert "node_reachable" not in types(driver.events)
