@@ -19,7 +19,7 @@ from aiohttp.typedefs import Handler, Middleware
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
 from helios_gateway.admission import http_protocol
@@ -308,10 +308,13 @@ class Gateway:
                 tasks.start(self._follow_members())
             yield
         finally:
-            await tasks.close()
-            self._close_sockets()
-            await asyncio.gather(*(port.close() for port in self.ports.values()))
-            self.client_limits.connections.close()
+            await uninterrupted(self._shut_down(tasks))
+
+    async def _shut_down(self, tasks: Tasks) -> None:
+        await tasks.close()
+        self._close_sockets()
+        await asyncio.gather(*(port.close() for port in self.ports.values()))
+        self.client_limits.connections.close()
 
     def paths(self) -> dict[str, str]:
         """Return the path of each cluster by its name. The first one needs none."""

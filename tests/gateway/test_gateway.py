@@ -143,6 +143,24 @@ async def test_embedded_gateway_has_a_random_password_and_leaves_no_task() -> No
     assert asyncio.all_tasks() == before
 
 
+async def test_ports_are_closed_even_if_the_shutdown_is_cancelled() -> None:
+    url = ""
+    is_leaving = asyncio.Event()
+
+    async def serve() -> None:
+        nonlocal url
+        async with embedded_gateway(nodes=1) as embedded:
+            url = embedded.url
+            is_leaving.set()
+
+    task = asyncio.create_task(serve())
+    await is_leaving.wait()
+    task.cancel()
+    await asyncio.wait({task})
+    assert task.cancelled()
+    assert not await is_open(url)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Signals) -> None:

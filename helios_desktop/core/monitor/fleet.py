@@ -217,7 +217,7 @@ class Fleet:
     def _cancel(self, opened: OpenCluster) -> asyncio.Task[None] | None:
         task = self._opened[opened]
         if task is not None:
-            task.cancel()
+            self._running.cancel(task)
         return task
 
     def _on_stopped(self, opened: OpenCluster, task: asyncio.Task[None]) -> None:

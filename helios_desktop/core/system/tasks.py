@@ -55,6 +55,7 @@ class Tasks:
     def __init__(self, failed: Callable[[BaseException], None] = report_error) -> None:
         self._failed = failed
         self._running: set[asyncio.Task[Any]] = set()
+        self._cancelled: set[asyncio.Task[Any]] = set()
 
     def start(self, coroutine: Coroutine[Any, Any, Any], name: str | None = None) -> asyncio.Task[None]:
         """Start a coroutine. The caller does not have to keep the returned task."""
@@ -68,15 +69,21 @@ class Tasks:
         while self._running:
             await asyncio.wait(self._running)
 
+    def cancel(self, task: asyncio.Task[None]) -> None:
+        """Cancel a task, but only once: a second cancellation would interrupt its clean-up."""
+        if task not in self._cancelled and task.cancel():
+            self._cancelled.add(task)
+
     async def close(self) -> None:
         """Cancel all tasks, and wait for them."""
         running = tuple(self._running)
         for task in running:
-            task.cancel()
+            self.cancel(task)
         await asyncio.gather(*running, return_exceptions=True)
 
     def _end(self, task: asyncio.Task[Any]) -> None:
         self._running.discard(task)
+        self._cancelled.discard(task)
         error = None if task.cancelled() else task.exception()
         if error is not None:
             self._failed(error)

@@ -96,12 +96,18 @@ class Alerting(QObject):
         """Stop checking all clusters."""
         self._stop()
         for cluster in self._clusters.values():
-            cluster.stop()
+            self._stop_cluster(cluster)
+
+    def _stop_cluster(self, cluster: "_Cluster") -> None:
+        """Stop checking and delivering. What is due is sent when the cluster is opened again."""
+        cluster.alerting.stop()
+        if self._tasks is not None and cluster.delivery is not None:
+            self._tasks.cancel(cluster.delivery)
 
     def _on_fleet_changed(self) -> None:
         opened = self._fleet.opened
         for closed in [cluster for cluster in self._clusters if cluster not in opened]:
-            self._clusters.pop(closed).stop()
+            self._stop_cluster(self._clusters.pop(closed))
             self.closed.emit(closed)
             self.changed.emit()
         for open_cluster in opened:
@@ -137,12 +143,6 @@ class _Cluster:
         self.delivery: asyncio.Task[None] | None = None
         self.seen: set[int] = set()
         self._events: dict[int, int | None] = {}
-
-    def stop(self) -> None:
-        """Stop checking and delivering. What is due is sent when the cluster is opened again."""
-        self.alerting.stop()
-        if self.delivery is not None:
-            self.delivery.cancel()
 
     def entry(self, alert: Alert) -> ClusterAlert:
         """Return the alert with its event."""

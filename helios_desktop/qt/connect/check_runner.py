@@ -82,7 +82,7 @@ class ConnectionTest(QWidget):
     def stop(self) -> None:
         """Cancel the running test, and keep its steps in view. Its connections are closed in the background."""
         if self._task is not None:
-            self._task.cancel()
+            self._tasks.cancel(self._task)
             self._abandon("Test cancelled")
 
     def clear(self) -> None:

@@ -114,7 +114,7 @@ class EventDetails(DetailsPage):
     def show_event(self, number: int | None, row: Row | None = None) -> None:
         """Show the event of this number, in the words of its row. A row can be without an event."""
         if self._loading is not None:
-            self._loading.cancel()
+            self._tasks.cancel(self._loading)
         self._number, self._recorded_related, self._loading, self.opened = number, (), None, ""
         self._row, self.subject = row, f"{number} {row and row.key}"
         self._event = self._from_memory()

@@ -189,7 +189,7 @@ class IncidentDetails(DetailsPage):
         if wanted != self._loaded:
             self._loaded, self._during = wanted, None
             if self._loading is not None:
-                self._loading.cancel()
+                self._tasks.cancel(self._loading)
             self._loading = None if wanted is None else self._tasks.start(self._load(*wanted))
         return self._during
 

@@ -75,7 +75,7 @@ class NodeDetails(DetailsPage):
 
     def _forget(self) -> None:
         if self._test is not None:
-            self._test.cancel()
+            self._tasks.cancel(self._test)
         self._test, self._results, self.opened = None, [], ""
         self.redraw()
 

@@ -87,7 +87,7 @@ class ExportDialog(WritingDialog):
     def done(self, result: int) -> None:
         """Cancel what is being counted and read."""
         for task in self._running.values():
-            task.cancel()
+            self._tasks.cancel(task)
         super().done(result)
 
     @property
@@ -128,7 +128,7 @@ class ExportDialog(WritingDialog):
         """Start a task, and cancel the previous one with this name."""
         before = self._running.get(name)
         if before is not None:
-            before.cancel()
+            self._tasks.cancel(before)
         self._running[name] = self._tasks.start(work)
 
     async def _count(self) -> None:

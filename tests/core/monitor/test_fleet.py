@@ -38,6 +38,7 @@ class FleetWithoutNetwork:
         self.faults: dict[str, asyncio.Event] = {}
         self.silent: set[str] = set()
         self.is_slow = False
+        self.is_ending = asyncio.Event()
         self.may_end = asyncio.Event()
         self.demo_error: OSError | None = None
         self.fleet = Fleet(self.watch, self.serve_demo)
@@ -54,6 +55,7 @@ class FleetWithoutNetwork:
             raise ValueError("a bug")
         finally:
             if self.is_slow:
+                self.is_ending.set()
                 await self.may_end.wait()
             self.events.append(f"end {config.name}")
 
@@ -230,6 +232,18 @@ async def test_end_stops_all_clusters(driver: FleetWithoutNetwork) -> None:
     await driver.fleet.end()
     assert asyncio.all_tasks() == before
     assert sorted(driver.events[-3:]) == ["end a", "end demo", "served"]
+
+
+async def test_end_lets_a_closed_cluster_finish_its_recording(driver: FleetWithoutNetwork) -> None:
+    opened = await driver.fleet.open(config_of("a"))
+    driver.is_slow = True
+    closing = asyncio.create_task(driver.fleet.close(opened))
+    await driver.is_ending.wait()
+    ending = asyncio.create_task(driver.fleet.end())
+    await asyncio.sleep(0)
+    driver.may_end.set()
+    await asyncio.gather(closing, ending)
+    assert driver.events == ["begin a", "end a"]
 
 
 def test_clusters_are_compared_by_profile_or_gateways() -> None:

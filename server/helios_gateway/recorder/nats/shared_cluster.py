@@ -114,8 +114,8 @@ class SharedCluster(ObservedCluster):
         is_needed = self.is_mine or time.monotonic() - self._needed_s < LINGER_S
         if is_needed and not self._runs("watch"):
             self._tasks["watch"] = self._coordinator.tasks.start(self._watch_and_forget())
-        elif not is_needed and self._runs("watch") and not self._tasks["watch"].cancelling():
-            self._tasks["watch"].cancel()
+        elif not is_needed and self._runs("watch"):
+            self._coordinator.tasks.cancel(self._tasks["watch"])
         return self._runs("watch")
 
     def forget(self) -> None:
