@@ -288,8 +288,10 @@ class GraphCanvas(QWidget):
         if not self.view.has_graphs:
             return 0
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
-        lines = {*self.view.state.members, *(line.line.name for line in self.selection.graphs[LATENCY].all_lines)}
-        widest = max((measure_text(names.of(name), px) for name in lines), default=0)
+        lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
+        texts = {*map(names.of, (*self.view.state.members, *(line.name for line in lines)))}
+        texts |= {f"from {names.of(line.sender)}" for line in lines if line.sender}
+        widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
         return min(max(measures.names, needed), measures.names + measures.gutter // 2)
 
@@ -541,8 +543,10 @@ class GraphCanvas(QWidget):
                     menu.addItems(texts)
                     menu.view().setMinimumWidth(menu.view().sizeHintForColumn(0) + GAP_PX)
                 menu.setCurrentText(current)
-                top, width = round(area.top()) + scaled(20 + row * MENU_PX), self._measures.gutter - scaled(TICKS_PX)
-                menu.setGeometry(0, top, width, scaled(MENU_PX - 3))
+                # A large font makes the menus higher, but not the graph.
+                step = min(scaled(MENU_PX), (round(area.height()) + GAP_PX // 2 - scaled(20)) // 2)
+                top, width = round(area.top()) + scaled(20) + row * step, self._measures.gutter - scaled(TICKS_PX)
+                menu.setGeometry(0, top, width, step - 3)
 
     def _button(self, topic: Topic) -> FlatButton:
         if topic not in self._buttons:

@@ -101,8 +101,8 @@ class Legend:
             painter, 0, y, self._title, theme.text, measures.body, weight=QFont.Weight.DemiBold, max_width=self._room
         )
         if graph.definition.key == LATENCY:
-            if reading.is_old:
-                y, text = y + scaled(20 + 2 * MENU_PX), ", ".join(filter(None, (reading.value, reading.detail)))
+            y, text = y + scaled(20 + 2 * MENU_PX), ", ".join(filter(None, (reading.value, reading.detail)))
+            if reading.is_old and y < area.bottom():
                 draw_text(painter, 0, y, text, theme.text_tertiary, measures.body, max_width=self._room)
             return
         y += ui_font(measures.title).pixelSize() + 4

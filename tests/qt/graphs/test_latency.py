@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, graph, latency_report, run, samples
@@ -34,6 +35,22 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
     user.press(panel, "Up, Shift+Tab, Down")
     assert graph(panel).definition.title == "request_vote p99"
     assert max(value for _at_s, _name, value in samples(panel)) == 40
+
+
+@pytest.mark.parametrize("scale", [1.0, 1.6, 2.0])
+def test_menus_stay_above_the_axis_with_a_large_font(
+    panel: GraphsPanel, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, scale: float
+) -> None:
+    monkeypatch.setattr(measures, "text_scale", lambda: scale)
+    run(live, 5)
+    show(panel.view, live.monitor)
+    panel.set_heights(1, 90)
+    first, second = drawn(panel).rpc_menu.geometry(), panel.statistic_menu.geometry()
+    assert first.bottom() < second.top() < second.bottom() < panel.axis_area.top()
+    assert second.height() >= measures.scaled(13)
+    user.click(panel.statistic_menu)
+    user.press(panel.statistic_menu.view(), "Down, Return")
+    assert drawn(panel).selection.statistic == "p50 and p99"
 
 
 def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: FakeCluster) -> None:
