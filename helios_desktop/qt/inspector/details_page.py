@@ -197,6 +197,8 @@ class DetailsText(QTextBrowser):
         self._shown = ("", "")
         self.images: Mapping[str, QImage] = {}
         """The images by name, for `<img src=…>`."""
+        self.marked: list[str] = []
+        """The last keys on the way to a line of JSON. It is highlighted, and a new subject opens there."""
         self.setProperty("kind", "page")
         self.setFrameShape(QFrame.Shape.NoFrame)
         self.setOpenLinks(False)
@@ -244,6 +246,19 @@ class DetailsText(QTextBrowser):
                 return
             block = block.next()
 
+    def _mark(self, *, scrolls: bool) -> None:
+        block, keys = self.document().begin(), list[str]()
+        while self.marked and block.isValid():
+            line = block.text()
+            keys[(len(line) - len(line.lstrip())) // 2 :] = [line.partition('": ')[0].lstrip(' "')]
+            if keys[-len(self.marked) :] == self.marked:
+                highlight = QTextBlockFormat()
+                highlight.setBackground(self._view.theme.dialog_button)
+                QTextCursor(block).mergeBlockFormat(highlight)
+                if scrolls:
+                    self.setTextCursor(QTextCursor(block.next()))  # so that the line is not at the very edge
+            block = block.next()
+
     def show_body(self, body: str, subject: str) -> None:
         """Show this HTML. The text scrolls to its beginning only if it has another subject."""
         theme, window = self._view.theme, self.window()
@@ -262,6 +277,7 @@ class DetailsText(QTextBrowser):
         self._close_gaps()
         self._set_margins()
         self.verticalScrollBar().setValue(scroll)
+        self._mark(scrolls=not is_same_page)
         if link and is_same_page:
             self._focus_link(link)
 

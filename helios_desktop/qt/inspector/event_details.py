@@ -10,7 +10,7 @@ import msgspec
 from PySide6.QtCore import Signal
 
 from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
-from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series import ALL_RPCS, METRIC_KINDS, SeriesKey
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
@@ -116,7 +116,7 @@ class EventDetails(DetailsPage):
         if self._loading is not None:
             self._tasks.cancel(self._loading)
         self._number, self._recorded_related, self._loading, self.opened = number, (), None, ""
-        self._row, self.subject = row, f"{number} {row and row.key}"
+        self._row, self.subject, self.text.marked = row, f"{number} {row and row.key}", []
         self._event = self._from_memory()
         if self._event is None and number is not None:
             self._event = self._find_older(number)
@@ -148,6 +148,7 @@ class EventDetails(DetailsPage):
                     break
                 await asyncio.sleep(_RETRY_S)
         self._sample, self._loading = (row, message), None
+        self.subject, self.text.marked = f"{row.key} message", _path_of(key)
         self.redraw()
         if message is not None:
             found(message)
@@ -298,6 +299,16 @@ class EventDetails(DetailsPage):
         for incident in self._incidents():
             if link == f"{_INCIDENT}{incident.opened_ns}":
                 self._view.navigator.open_incident(incident)
+
+
+def _path_of(key: SeriesKey) -> list[str]:
+    """Return the last keys on the way to the value of a series in its message; none if it is computed from several."""
+    field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
+    if key.kind == "peer":
+        return [key.name, "aggregated" if key.rpc == ALL_RPCS else key.rpc or "append_entries", field]
+    if key.kind in ("rpc", "rpc_range"):
+        return ["aggregated", key.name, field]
+    return [key.name] if key.kind in METRIC_KINDS else []
 
 
 def _read(path: Path, query: Callable[[JournalReader], T]) -> T | None:

@@ -36,12 +36,12 @@ class Measures(NamedTuple):
     row: int = 26
     button: int = 30
     gutter: int = 144
-    inspector: int = 440
+    inspector: int = 400
     names: int = 236
 
 
 _SMALL: Final = Measures()
-_LARGE: Final = _SMALL._replace(headline=44, header=157)
+_LARGE: Final = _SMALL._replace(headline=44, header=157, inspector=440)
 _WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 270)
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QLocale, Qt
+from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QStyledItemDelegate
 
 from helios_desktop.core.graphs.graph import GraphRow
@@ -14,6 +15,8 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import EVERYTHING
+from helios_desktop.qt.style.style_sheet import SMALL
+from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
@@ -72,6 +75,17 @@ async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int
     return inspector.text.plain_text
 
 
+def highlighted(window: MainWindow) -> list[str]:
+    """Return the highlighted lines of the side panel that are in view."""
+    text = window.panels.inspector.text
+    return [
+        block.text().strip(" ,")
+        for block in map(text.document().findBlockByNumber, range(text.document().blockCount()))
+        if block.blockFormat().background().color() == window.view.theme.dialog_button
+        and text.viewport().rect().contains(text.cursorRect(QTextCursor(block)))
+    ]
+
+
 async def test_everything_has_each_message_once(window: MainWindow, two_days: FakeCluster) -> None:
     charts = window.panels.charts
     for _step in range(6):
@@ -96,6 +110,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     await loaded(window)
     assert min(abs(line.row.at_ns / NS - SPIKE_S) for line in timeline.rows._in_view()) < 0.01
     assert '"avg_value_ms": 900.25' in await click_value(window, graph(charts), 0, 1)
+    assert highlighted(window) == ['"avg_value_ms": 900.25']
     await loaded(window)
     assert timeline.rows.current is not None
     assert (timeline.rows.current.type, round(timeline.rows.current.at_ns / NS, 3)) == ("latency", SPIKE_S)
@@ -119,6 +134,35 @@ async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow,
     run(live, 5)
     show(window.view, live.monitor)
     assert '"p99_value_ms": 404.5' in await click_value(window, graph(window.panels.charts), 1, 3)
+
+
+async def test_message_opens_at_the_value_of_that_peer_and_rpc(window: MainWindow, live: FakeCluster) -> None:
+    def stats(p99_ms: float) -> dict[str, float]:
+        return {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 900, "p99_value_ms": p99_ms}
+
+    run(live, 5)
+    live.now_s += 0.5
+    peers = {
+        name: {"peer_id": name, "request_vote": stats(7), "append_entries": stats(p99_ms), "aggregated": stats(8)}
+        for name, p99_ms in (("node2", 303.5), ("node3", 404.5))
+    }
+    live.frame("node1", "latency", {"aggregated": {"append_entries": stats(9)}, "peers": peers})
+    live.now_s += 0.5
+    run(live, 5)
+    show(window.view, live.monitor)
+    for row, p99_ms in (2, 404.5), (1, 303.5):
+        await click_value(window, graph(window.panels.charts), row, 3)
+        assert highlighted(window) == [f'"p99_value_ms": {p99_ms}']
+    assert window.panels.charts.scale.width_px >= 390, "the side panel leaves room for the plot"
+
+
+@pytest.mark.usefixtures("two_days")
+async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
+    charts = window.panels.charts
+    user.click(charts, place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y())))
+    assert legend(charts)[0][0] == "from node1"
+    header = charts.tables[0].horizontalHeader()
+    assert header.sectionSize(0) >= measure_text("from node1", SMALL)
 
 
 async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
