@@ -120,6 +120,7 @@ QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextE
 QTableView[kind="legend"] { border: none; }
 QTableView[kind="legend"]::item:focus { background: ${mark}; }
 QListView[kind="timeline"] { border: none; }
+QListView[kind="timeline"] QPushButton { min-height: 0; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }
 QPushButton[kind="segment"] {
@@ -138,6 +139,10 @@ QScrollBar::handle:hover { background: ${text_tertiary}; }
 QScrollBar::add-line, QScrollBar::sub-line { width: 0; height: 0; }
 QScrollBar::add-page, QScrollBar::sub-page { background: transparent; }
 QDialogButtonBox, QMessageBox { dialogbuttonbox-buttons-have-icons: 0; }
+/* Qt's icons for these are black in both themes. */
+QFileDialog #backButton { qproperty-arrowType: LeftArrow; }
+QFileDialog #forwardButton { qproperty-arrowType: RightArrow; }
+QFileDialog #toParentButton { qproperty-arrowType: UpArrow; }
 QProgressBar { background: ${mark}; border: none; border-radius: 3px; min-height: 6px; max-height: 6px; }
 QProgressBar::chunk { background: ${accent}; border-radius: 3px; }
 QLabel[kind="heading"] { color: ${text}; font-weight: 600; }

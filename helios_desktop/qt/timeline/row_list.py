@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from PySide6.QtCore import QEvent, QItemSelection, QItemSelectionModel, QRect, Qt, Signal
+from PySide6.QtCore import QEvent, QItemSelection, QItemSelectionModel, QPoint, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
@@ -102,8 +102,12 @@ class RowList(QListView):
         self.newer.setText(newer)
         self.newer.setVisible(bool(newer))
         self.older.setVisible(has_older and not self.verticalScrollBar().maximum())
-        for button, top in ((self.newer, 0), (self.older, self.height() - self.older.sizeHint().height())):
-            button.adjustSize()
+        self._place_buttons()
+
+    def _place_buttons(self) -> None:
+        first = self._row_px if self.selectionModel().isSelected(self.indexAt(QPoint())) else 0
+        for button, top in ((self.newer, first), (self.older, self.height() - self._row_px)):
+            button.resize(button.sizeHint().width(), self._row_px)
             button.move((self.width() - button.width()) // 2, top)
 
     def show_notice(self, text: str) -> None:
@@ -231,8 +235,9 @@ class RowList(QListView):
         """Do nothing, so that typing by accident does not move the selection."""
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        """Say why the list is empty, and remember which rows are visible."""
+        """Say why the list is empty, keep the buttons off the selected row, and remember which rows are visible."""
         super().paintEvent(event)
+        self._place_buttons()
         if not self._model.lines:
             painter = QPainter(self.viewport())
             painter.setFont(ui_font(measures_for(self.window().width()).body))

@@ -1,11 +1,14 @@
 """Both themes have enough contrast, and the fonts have every glyph."""
 
+from pathlib import Path
+
 import pytest
 from PySide6.QtGui import QColor, QFontDatabase, QRawFont
-from PySide6.QtWidgets import QApplication, QLabel
+from PySide6.QtWidgets import QApplication, QFileDialog, QLabel, QToolButton, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, ui_font
+from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, apply_style_sheet, ui_font
+from tests.qt import user
 
 
 def _luminance(colour: QColor) -> float:
@@ -57,6 +60,24 @@ def test_theme_is_applied_to_the_application(qapp: QApplication, qtbot: QtBot, t
     apply_colours(qapp, theme)
     label.ensurePolished()
     qtbot.waitUntil(lambda: label.palette().windowText().color() == theme.text)
+
+
+@pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)
+def test_arrows_of_the_file_dialog_stand_out(qapp: QApplication, qtbot: QtBot, theme: Theme, tmp_path: Path) -> None:
+    window = QWidget()
+    qtbot.addWidget(window)
+    apply_colours(qapp, theme)
+    apply_style_sheet(window, theme)
+    (tmp_path / "inner").mkdir()
+    dialog = QFileDialog(window, directory=str(tmp_path / "inner"))
+    dialog.show()
+    for name in ("toParentButton", "backButton", "forwardButton"):  # each click enables the next one
+        (button,) = dialog.findChildren(QToolButton, name)
+        picture = button.grab(button.rect().adjusted(5, 5, -5, -5)).toImage()
+        pixels = [picture.pixelColor(x, y) for x in range(picture.width()) for y in range(picture.height())]
+        assert max(contrast(pixel, pixels[0]) for pixel in pixels) >= 3, name
+        user.click(button)
+    assert Path(dialog.directory().path()) == tmp_path
 
 
 def test_bundled_fonts_have_all_health_glyphs(qapp: QApplication) -> None:

@@ -220,6 +220,20 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     assert driver.rows.newer.isHidden()
 
 
+async def test_count_of_new_rows_does_not_cover_the_selected_row(driver: WindowDriver) -> None:
+    rows = driver.rows
+    await driver.errors(faults(range(50)))
+    driver.click("fault 20.")
+    await driver.errors(faults(range(50, 53)))
+    for _step in range(12):  # to the top of the view, and beyond
+        user.press(rows, "Up")
+        await driver.settle()
+        rows.viewport().repaint()
+        assert rows.newer.isVisible()
+        assert not rows.newer.geometry().intersects(rows.visualRect(rows.currentIndex()))
+    assert rows.indexAt(QPoint()) == rows.currentIndex()
+
+
 @pytest.mark.slow
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:
     await driver.errors(faults(range(3 * STEP)))
