@@ -38,7 +38,7 @@ class Benchmark(NamedTuple):
 
     measure: takes `is_tiny`; the tests run it at a size that only shows that it works
     needs:   keys of `PROGRAMS`
-    is_long: it takes about ten minutes, and runs only if it is named
+    is_long: it takes ten minutes or more, and runs only if it is named
     """
 
     measure: Callable[[bool], list[Figure]]
@@ -92,7 +92,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         "python -m tests.tools.benchmarks", description="The benchmarks of docs/reference/performance.md."
     )
-    choices = f"by default {', '.join(usual)}; about ten minutes each: {', '.join(long)}"
+    choices = f"by default {', '.join(usual)}; these take 10 to 30 minutes: {', '.join(long)}"
     parser.add_argument("names", nargs="*", metavar="NAME", help=choices)
     parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()
