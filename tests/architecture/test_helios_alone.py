@@ -10,6 +10,8 @@ from typing import Final
 
 import pytest
 
+from tests.support.programs import needs_qt
+
 pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
@@ -32,8 +34,8 @@ def copy_without_parts(copy: Path) -> None:
         (copy / name).write_text("".join(kept), "utf-8")
 
 
+@needs_qt
 def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_path: Path) -> None:
-    pytest.importorskip("PySide6")
     copy_without_parts(tmp_path)
     paths = os.pathsep.join(str(tmp_path / folder) for folder in (".", "server", "resources"))
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from helios_gateway import logs
+from tests.support.programs import import_uvloop
 
 
 def record(message: str, *args: object, **facts: Any) -> logging.LogRecord:
@@ -68,8 +69,9 @@ def test_reconfigured_log_has_one_handler_of_ours() -> None:
         root.setLevel(level)
 
 
+@pytest.mark.slow
 def test_uvloop_is_used_if_installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    uvloop = pytest.importorskip("uvloop")
+    uvloop = import_uvloop()
     from helios_gateway.service import _loop_factory  # noqa: PLC0415 - after the loop that it needs
 
     assert _loop_factory() is uvloop.new_event_loop

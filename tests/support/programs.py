@@ -1,14 +1,17 @@
 """What a test does if something that it needs is not installed, and the line that says so after the run."""
 
+import importlib
 import os
 import re
 import shutil
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from types import ModuleType
 from typing import Final, NoReturn
 
 import pytest
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries, package_here
 
 QT: Final = "Qt's libraries"
@@ -55,6 +58,16 @@ def skip_unless_ci(reason: str) -> NoReturn:
 def find_program(name: str) -> str:
     """Return the path of a program. Without it, skip the test, or fail in CI."""
     return shutil.which(name) or skip_unless_ci(missing(name))
+
+
+def import_uvloop() -> ModuleType:
+    """Return uvloop. `make test` does not install it, so a test that calls this needs the mark `slow`."""
+    if IS_WINDOWS:
+        pytest.skip("uvloop does not run on Windows")
+    try:
+        return importlib.import_module("uvloop")
+    except ModuleNotFoundError:
+        skip_unless_ci("uvloop is missing; `make check` installs it")
 
 
 needs: Final = pytest.mark.needs

@@ -29,6 +29,7 @@ from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check_results import Outcome
+from tests.support.programs import import_uvloop
 from tests.support.systems import NO_SUCH_FILE, posix_files
 
 KEY = "SECRET-KEY"
@@ -215,8 +216,9 @@ async def test_command_that_cannot_run_fails_with_the_reason(command: str, reaso
     assert (result.outcome, bool(re.search(reason, result.text))) == (Outcome.FAILED, True)
 
 
+@pytest.mark.slow
 def test_command_that_exits_before_it_gets_its_input_succeeds_with_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:
-    with asyncio.Runner(loop_factory=pytest.importorskip("uvloop").new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=import_uvloop().new_event_loop) as runner:
         start = runner.get_loop().subprocess_exec
 
         async def start_slowly(*arguments: Any, **options: Any) -> Any:

@@ -20,6 +20,7 @@ from helios_desktop.core.sources.net.streams import Receiver, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_2, Tls
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose
 from helios_desktop.core.system import certificates
+from tests.support.programs import import_uvloop
 
 AUTHORITY = trustme.CA()
 VALID = AUTHORITY.issue_cert("127.0.0.1")
@@ -74,7 +75,7 @@ def bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-@pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
+@pytest.mark.parametrize("loop", ["asyncio", pytest.param("uvloop", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("platform", ["linux", "darwin"])
 def test_system_certificates_verify_the_server_of_a_client_with_a_certificate(
     bundle: Path, monkeypatch: pytest.MonkeyPatch, platform: str, loop: str
@@ -82,7 +83,7 @@ def test_system_certificates_verify_the_server_of_a_client_with_a_certificate(
     monkeypatch.setattr(certificates, "sys", Mock(platform=platform))
     VALID.private_key_and_cert_chain_pem.write_to_path(client := bundle.with_name("client.pem"))
     tls = Tls(cert_file=str(client))
-    with asyncio.Runner(loop_factory=pytest.importorskip(loop).new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=import_uvloop().new_event_loop if loop == "uvloop" else None) as runner:
         runner.run(connect(tls))
         for untrusted in (trustme.CA().issue_cert("127.0.0.1"), AUTHORITY.issue_cert("other.example"), EXPIRED):
             with pytest.raises(ssl.SSLCertVerificationError):

@@ -14,6 +14,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from tests.gateway.raw_socket import RawSocket
 from tests.support.gateway import Served, serving
+from tests.support.programs import import_uvloop
 from tests.support.waiting import until
 
 LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unsent_bytes=50_000)
@@ -130,8 +131,9 @@ async def test_dropped_messages_are_reported_before_any_close() -> None:
             assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4404, result)
 
 
+@pytest.mark.slow
 def test_slow_clients_are_handled_with_uvloop() -> None:
-    uvloop = pytest.importorskip("uvloop")
+    uvloop = import_uvloop()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         runner.run(check_that_it_goes_on())
         runner.run(check_that_it_is_closed())

@@ -18,6 +18,7 @@ from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.live.responses import Member
 from helios_desktop.etcd.live.routes import direct
 from helios_desktop.etcd.live.routes.direct import DirectRoute
+from tests.support.programs import import_uvloop
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files
 from tests.support.trust import trusting
@@ -112,6 +113,7 @@ def test_chosen_metrics_port_is_tried_with_and_without_tls() -> None:
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "etcd.internal"])
+@pytest.mark.slow
 def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: pytest.MonkeyPatch) -> None:
     async def connect() -> None:
         server, port = await serving(is_encrypted=True)
@@ -124,7 +126,7 @@ def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: py
             assert client.received == b"hello"
         assert (await failure_of(route)).cause is (Cause.PROXY if host == "etcd.internal" else Cause.REFUSED)
 
-    pytest.importorskip("uvloop").run(connect())
+    import_uvloop().run(connect())
 
 
 @pytest.mark.parametrize(
