@@ -13,7 +13,7 @@ from typing import Any, Final
 import pytest
 from filelock import FileLock
 
-_SLOW_MODULE: Final = re.compile(r"^pytestmark = \[?[^\]=]*mark\.(slow|real_server)\b", re.MULTILINE)
+_SLOW_MODULE: Final = re.compile(r"^pytestmark = (\[[^\]]*)?pytest\.mark\.(slow|real_server)\b", re.MULTILINE)
 _MAX_WORKERS: Final = 8
 
 

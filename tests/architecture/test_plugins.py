@@ -97,12 +97,14 @@ TIERS = """
 import pytest
 from tests.tiers import slow_except
 
-@pytest.mark.parametrize("case", slow_except(["dear", "cheap"], "cheap"))
-def test_cases(case): pass
+pytestmark = pytest.mark.filterwarnings("error")
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", [1, 2])
 def test_slow(case): pass
+
+@pytest.mark.parametrize("case", slow_except(["dear", "cheap"], "cheap"))
+def test_cases(case): pass
 
 @pytest.mark.real_server
 def test_server(): pass
@@ -140,7 +142,7 @@ def test_starved_failure_runs_once_more_and_then_counts(
     ("options", "names"),
     [
         ([], ["cases[cheap]", "plain"]),
-        (["--tier=slow"], ["cases[dear]", "slow[1]", "slow[2]", "server", "module"]),
+        (["--tier=slow"], ["slow[1]", "slow[2]", "cases[dear]", "server", "module"]),
     ],
 )
 def test_marks_alone_decide_the_tier(project: pytest.Pytester, options: list[str], names: list[str]) -> None:
