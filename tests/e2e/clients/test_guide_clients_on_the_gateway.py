@@ -1,7 +1,7 @@
 """The guide's own clients, cut out of its text and run as printed, against `helios-gateway --port 8080`.
 
-The guide is not part of the repository: HELIOS_GUIDE is the path of its text. Without it, or if another program uses
-port 8080, these tests are skipped. The clients of `test_own_*.py` do the same, and always run.
+The guide is not part of the repository: HELIOS_GUIDE is the path of its text. Without it, these tests are skipped,
+also in CI. They need port 8080. The clients of `test_own_*.py` do the same, and always run.
 """
 
 import asyncio
@@ -45,7 +45,7 @@ with connect(sys.argv[1]) as socket:
         print(message, flush=True)
 """
 
-pytestmark = pytest.mark.skipif(not GUIDE, reason="HELIOS_GUIDE does not name the text of the WebSocket guide")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not GUIDE, reason="HELIOS_GUIDE is not set; see CONTRIBUTING.md")]
 
 
 def from_guide(title: str, language: str) -> str:
@@ -139,6 +139,7 @@ async def test_the_bash_client_works_as_printed(serve_at: object, tmp_path: Path
     assert lines[0] == "Connecting to WebSocket...\n"
 
 
+@pytest.mark.real_server
 @pytest.mark.usefixtures("port_8080")
 async def test_both_clients_continue_after_the_leader_of_etcd_is_killed(
     create_cluster: Callable[..., Cluster], node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
