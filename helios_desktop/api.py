@@ -1,6 +1,6 @@
 """The public interface for Python programs: connect to a cluster, read its present state, and follow its events.
 
-    async with connect("etcd://10.0.0.1:2379") as cluster:
+    async with connect("localhost:8080", username="admin", password="admin123") as cluster:
         print(cluster.health.headline)
         async for incident in cluster.incidents():
             print(incident.text())
@@ -166,8 +166,8 @@ async def connect(
 
     During an outage, its health is unknown, and `health.detail` says what each address does.
 
-    source:            an address like ssh://cp1, several separated by commas, or the name of a saved cluster, whose
-                       login is used
+    source:            an address like localhost:8080 or ssh://cp1, several separated by commas, or the name of a saved
+                       cluster, whose login is used
     password, token:   either of the two, if the cluster needs a login
     ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new files are used
     insecure_skip_tls_verify: accept any certificate, so that anyone on the network path can pose as the cluster

@@ -98,9 +98,8 @@ async def test_incomplete_login_names_the_parameters(username: str, password: st
 async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
     found = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     assert found is not None
-    login = f'connect("{nodes.addresses}", username="admin", password="admin123")'
     program = tmp_path / "program.py"
-    program.write_text(found[1].replace('connect("etcd://10.0.0.1:2379")', login))
+    program.write_text(found[1].replace("localhost:8080", nodes.addresses))
     running = await asyncio.create_subprocess_exec(sys.executable, "-u", program, stdout=asyncio.subprocess.PIPE)
     assert running.stdout is not None
     try:

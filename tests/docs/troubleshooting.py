@@ -11,15 +11,16 @@ HEAD: Final = """\
 `helios-desktop check SOURCE` tests a connection step by step, and suggests what to do about the step that fails. *Test
 connection* in the window does the same. `helios-desktop doctor` checks this machine.
 
-Search this page for the message that you see. These are common with etcd:
+Search this page for the message that you see. These problems are common:
 
 | you see | what to do |
 |---|---|
+| only one Helios node reports, or the leader is unknown | [enter the gateways of all nodes](helios.md) |
 | `helios-desktop etcd` finds no certificates on a node | use `sudo`: usually only root can read them |
 | a TLS error | run `check`: it says which certificate has expired, who issued it, or which names it is for |
-| no graphs of disks and databases | the metrics are missing: use [`ssh://`](kubernetes.md), or `--metrics-port` |
-| only one member reports through a tunnel | [forward one port per member](etcd.md) |
-| a member does not start | [let the program read its log](kubernetes.md#if-a-member-does-not-start) |
+| no graphs of etcd's disk and database | the metrics are missing: use [`ssh://`](kubernetes.md), or `--metrics-port` |
+| only one etcd member reports through a tunnel | [forward one port per member](etcd.md) |
+| an etcd member does not start | [let the program read its log](kubernetes.md#if-a-member-does-not-start) |
 """
 GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     "Connection refused": (

@@ -27,9 +27,9 @@ def _module(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 TOOLS: Final = {
-    "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
     "simulate-faults": Tool("Judge the monitor on simulated random faults.", _module("tests.tools.truth"), True),
     "sequences": Tool("Judge incidents and alerts after several faults.", _module("tests.tools.sequences"), True),
+    "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
     "histories": Tool("Write the incidents and alerts of the kept recordings.", _module("tests.tools.histories")),
     "wine": Tool("Run the quick tests for Windows under Wine.", _module("tests.tools.wine"), True),
     "chaos": Tool("Break etcd and its recorder at random; check the alerts.", _module("tests.tools.chaos"), True),

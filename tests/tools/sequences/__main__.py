@@ -62,7 +62,7 @@ def simulate(seed: int, count: int, *, verbose: bool) -> None:
 @click.option("--helios", type=click.Path(exists=True), help="Run the Go server, from this checkout of upstream.")
 @click.option("--delays", is_flag=True, help="With --helios: now and then, delay the Raft traffic of a node.")
 def record(folder: Path, *, seed: int, count: int, jobs: int, helios: str | None, delays: bool) -> None:
-    """Record sequences on real etcd or on the Go server, without judging them. As root."""
+    """Record sequences on the Go server of Helios or on real etcd, without judging them. As root."""
     if delays and not helios:
         raise click.UsageError("--delays needs --helios.")
     require_programs(over_ssh=False, with_etcd=not helios)
