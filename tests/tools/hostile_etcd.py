@@ -135,7 +135,7 @@ async def _run_all(attacks: list[str], options: list[str], jobs: int) -> bool:
 
 def main() -> int:
     """Return 1 if an attack did harm."""
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser("python -m tests.tools attack-recorder", description=__doc__)
     parser.add_argument("attacks", nargs="*", metavar="ATTACK", help=f"of: {', '.join(ATTACKS)}")
     parser.add_argument("--members", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=6)

@@ -26,7 +26,7 @@ FOLDER: Final = Path("build/gallery")
 
 def main(arguments: Sequence[str]) -> int:
     """Take all, or those of one scale."""
-    parser = argparse.ArgumentParser(description="Pictures of every panel in every state.")
+    parser = argparse.ArgumentParser("python -m tests.tools gallery", description="Draws each panel in each state.")
     parser.add_argument("--scale", type=int, help="take those of this scale only, and print them as JSON")
     parser.add_argument("--states", nargs="*", default=[], help="only these")
     parser.add_argument("--themes", nargs="*", default=[], help="only these")

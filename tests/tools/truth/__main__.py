@@ -20,7 +20,7 @@ WORST: Final = 10
 
 def main() -> int:
     """Run the faults on all cores, and print the table; 1 if anything false was said."""
-    parser = argparse.ArgumentParser("python -m tests.tools.truth", description=__doc__)
+    parser = argparse.ArgumentParser("python -m tests.tools simulate-faults", description=__doc__)
     parser.add_argument("--faults", type=int, default=500, help="number of random faults (default: %(default)s)")
     parser.add_argument("--kind", choices=KINDS, default="", help="only this kind of fault")
     parser.add_argument("--seed", type=int, help="only this fault")
