@@ -48,6 +48,7 @@ async def killed_after_repaired_wal(lab: Lab) -> None:
     _replace_in_wal(member, _MARK.upper(), _MARK)
     member.start()
     await lab.wait_for_writes(member)
+    await sleep(30)  # until the incident of the damaged WAL has closed, since the logs rightly show it
     await lab.watch()
     lab.begin(f"{member} is killed", [member])
     await member.kill()
