@@ -26,7 +26,7 @@ from helios_desktop.core.model.timestamps import (
     format_duration,
     format_timestamp,
 )
-from helios_gateway.simulation.engine.history import percentile
+from helios_gateway.simulation.engine.history import rpc_record
 from helios_gateway.simulation.engine.reports import (
     MetricView,
     NodeView,
@@ -79,25 +79,10 @@ def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
 
 
 def combined(records: Iterable[RpcRecord]) -> RpcRecord:
-    """Combine several records into one. Percentiles are those of all their recent samples."""
+    """Combine several records into one, which covers the recent round trips of all."""
     records = tuple(records)
-    error_count = sum(record.error_count for record in records)
-    with_replies = [record for record in records if record.count]
-    if not with_replies:
-        return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count)
-    count = sum(record.count for record in with_replies)
-    recent = sorted(duration_ms for record in with_replies for duration_ms in record.recent_ms)
-    return RpcRecord(
-        count,
-        with_replies[-1].last_ms,
-        min(record.min_ms for record in with_replies),
-        max(record.max_ms for record in with_replies),
-        sum(record.count * record.avg_ms for record in with_replies) / count,
-        percentile(recent, 0.50),
-        percentile(recent, 0.90),
-        percentile(recent, 0.99),
-        error_count,
-    )
+    recent_ms = [duration_ms for record in records for duration_ms in record.recent_ms]
+    return rpc_record(sum(record.count for record in records), sum(record.error_count for record in records), recent_ms)
 
 
 def error_rate(record: RpcRecord) -> float:

@@ -25,10 +25,16 @@ def wall_ns(simulated_s: float) -> int:
     return round((1_800_000_000 + simulated_s) * 1e9)
 
 
-def test_combined_latency_has_a_weighted_average_and_the_extremes() -> None:
+def test_latency_forgets_a_spike_after_a_hundred_round_trips() -> None:
+    during, after = record_of(*[0.001] * 1_000, *[0.4] * 100), record_of(*[0.4] * 100, *[0.001] * 100)
+    assert (during.count, during.min_ms, during.avg_ms) == pytest.approx((1_100, 400, 400))
+    assert (after.count, after.max_ms, after.avg_ms) == pytest.approx((200, 1, 1))
+
+
+def test_combined_latency_covers_the_recent_round_trips_of_all() -> None:
     combined = response_bodies.combined([FAST, EMPTY, SLOW])
     assert combined.count == 400
-    assert combined.avg_ms == pytest.approx((300 * FAST.avg_ms + 100 * SLOW.avg_ms) / 400)
+    assert combined.avg_ms == pytest.approx((FAST.avg_ms + SLOW.avg_ms) / 2)
     assert (combined.min_ms, combined.max_ms) == (FAST.min_ms, SLOW.max_ms)
 
 

@@ -1,7 +1,7 @@
 """What a node records about itself: its runs, and the round-trip times to its peers."""
 
 from collections import deque
-from math import inf
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,7 +24,7 @@ from helios_gateway.simulation.engine.reports import (
 RPC_TIMEOUT_S: Final = 1.0
 """A request without a reply after this time counts as an error, even if a reply arrives later."""
 MAX_SAMPLES: Final = 100
-"""Percentiles cover this many round trips."""
+"""The statistics cover this many round trips, as those of the Go server do."""
 ERRORS_UNTIL_UNREACHABLE: Final = 3
 
 
@@ -73,9 +73,6 @@ class RpcTimings:
 
     def __init__(self) -> None:
         self.count = self.error_count = 0
-        self.total_s = 0.0
-        self.min_s = inf
-        self.max_s = 0.0
         self.recent: deque[float] = deque(maxlen=MAX_SAMPLES)
         self.waited: deque[float] = deque(maxlen=MAX_SAMPLES)
         self.hung_since: deque[float] = deque(maxlen=10 * MAX_SAMPLES)
@@ -85,32 +82,26 @@ class RpcTimings:
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
         self.count += 1
-        self.total_s += duration_s
         self.recent.append(duration_s)
-        self.min_s = min(self.min_s, duration_s)
-        self.max_s = max(self.max_s, duration_s)
 
     def to_record(self) -> RpcRecord:
         """Return the statistics, in milliseconds."""
-        if not self.count:
-            return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, self.error_count)
-        recent = sorted(self.recent)
-        return RpcRecord(
-            self.count,
-            self.recent[-1] * 1e3,
-            self.min_s * 1e3,
-            self.max_s * 1e3,
-            self.total_s / self.count * 1e3,
-            percentile(recent, 0.50) * 1e3,
-            percentile(recent, 0.90) * 1e3,
-            percentile(recent, 0.99) * 1e3,
-            self.error_count,
-            tuple(duration_s * 1e3 for duration_s in self.recent),
-            tuple(self.waited),
-        )
+        record = rpc_record(self.count, self.error_count, [duration_s * 1e3 for duration_s in self.recent])
+        return replace(record, waited_s=tuple(self.waited))
 
 
-def percentile(sorted_values: list[float], fraction: float) -> float:
+def rpc_record(count: int, error_count: int, recent_ms: Sequence[float]) -> RpcRecord:
+    """Return the statistics of these round trips, which are the latest of `count`, oldest first."""
+    if not recent_ms:
+        return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count)
+    ms = sorted(recent_ms)
+    p50, p90, p99 = (_percentile(ms, fraction) for fraction in (0.5, 0.9, 0.99))
+    return RpcRecord(
+        count, recent_ms[-1], ms[0], ms[-1], sum(ms) / len(ms), p50, p90, p99, error_count, tuple(recent_ms)
+    )
+
+
+def _percentile(sorted_values: list[float], fraction: float) -> float:
     """Return the percentile for a fraction from 0 to 1, interpolated linearly. Needs at least one value."""
     position = fraction * (len(sorted_values) - 1)
     below = int(position)
@@ -147,9 +138,6 @@ class PeerTimings:
         all_timings = (self.append_entries, self.request_vote, self.install_snapshot)
         total = RpcTimings()
         total.count = sum(timings.count for timings in all_timings)
-        total.total_s = sum(timings.total_s for timings in all_timings)
-        total.min_s = min(timings.min_s for timings in all_timings)
-        total.max_s = max(timings.max_s for timings in all_timings)
         total.recent = self.recent
         total.error_count = sum(timings.error_count for timings in all_timings)
         return total

@@ -76,7 +76,7 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 class RpcRecord(Struct, frozen=True):
     """Round-trip times of one type of RPC; all values are 0 if `count` is 0.
 
-    Minimum, maximum and average cover all round trips. Percentiles cover `recent_ms`, the last hundred, oldest first.
+    The counts are totals. All other figures cover `recent_ms`, the last hundred round trips, oldest first.
     Errors are requests without a reply in time. `waited_s` has the last hundred round trips of a sender that, like the
     Go server, waits for those instead, until the peer is back.
     """

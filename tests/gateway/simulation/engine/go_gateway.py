@@ -1,12 +1,11 @@
 """What a Go gateway believes about its node and the others, which is not always true (wire.md §9)."""
 
 from collections.abc import Sequence
-from statistics import fmean
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_gateway.simulation.engine.history import percentile
+from helios_gateway.simulation.engine.history import rpc_record
 from helios_gateway.simulation.engine.reports import NodeView, PeerRecord, PeerView, RpcRecord
 
 _REFUSALS_UNTIL_UNREACHABLE: Final = 3
@@ -57,9 +56,8 @@ def _without_timeouts(record: PeerRecord) -> PeerRecord:
 def _of_samples(record: RpcRecord, samples_s: Sequence[float]) -> RpcRecord:
     if not samples_s:
         return record
-    ms = sorted(1e3 * sample for sample in samples_s)
-    p50, p90, p99 = (percentile(ms, share) for share in (0.5, 0.9, 0.99))
-    return replace(record, min_ms=ms[0], max_ms=ms[-1], avg_ms=fmean(ms), p50_ms=p50, p90_ms=p90, p99_ms=p99)
+    waited = rpc_record(record.count, record.error_count, [1e3 * sample for sample in samples_s])
+    return replace(waited, last_ms=record.last_ms, recent_ms=record.recent_ms)
 
 
 def _after_snapshot(peer: PeerView, base: int) -> PeerView:
