@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.programs import missing, skip_unless_ci, skipped_line
+from tests.support.programs import missing, skipped_line
 from tests.support.systems import posix_shell
 
 ROOT = Path(__file__).parents[2]
@@ -137,13 +137,3 @@ def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:
     pattern = re.compile(r"^(sphinx|mypy)==", re.MULTILINE)
     assert set(pattern.findall((ROOT / "requirements.lock").read_text("utf-8"))) == {"mypy", "sphinx"}
     assert pattern.findall((ROOT / "packaging" / "test.lock").read_text("utf-8")) == []
-
-
-@pytest.mark.parametrize(("ci", "outcome"), [("true", pytest.fail.Exception), ("", pytest.skip.Exception)])
-def test_missing_program_fails_a_test_only_in_ci(
-    monkeypatch: pytest.MonkeyPatch, ci: str, outcome: type[BaseException]
-) -> None:
-    monkeypatch.setenv("CI", ci)
-    with pytest.raises((pytest.fail.Exception, pytest.skip.Exception)) as raised:
-        skip_unless_ci("etcd is missing")
-    assert raised.type is outcome

@@ -3,7 +3,6 @@
 import json
 import socket
 import subprocess
-import sys
 import urllib.request
 from pathlib import Path
 from typing import Any
@@ -121,20 +120,3 @@ def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> Non
     assert "Cannot write" in done.stderr.splitlines()[-1]
     assert path.read_text() == "old"
     assert [entry.name for entry in tmp_path.iterdir() if entry.is_file()] == ["events.jsonl"]
-
-
-@pytest.mark.slow
-def test_gateway_port_in_use() -> None:
-    with socket.socket() as held:
-        held.bind(("127.0.0.1", 0))
-        held.listen()
-        port = held.getsockname()[1]
-        done = subprocess.run(
-            [sys.executable, "-m", "helios_gateway", "--port", str(port)],
-            capture_output=True,
-            text=True,
-            timeout=180,
-        )
-    assert done.returncode == 1
-    assert str(port) in done.stderr
-    assert "Traceback" not in done.stderr

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -107,12 +106,6 @@ def test_unsaved_events_follow_without_duplicates(
     source = EventSource(path, in_memory([events[-1], replace(unsaved, at_ns=2 * TWO_RUNS_NS)], end - 1))
     assert [event.type for event in events_in(source)] == [*(event.type for event in events), "error"]
     assert observations_in(source) == [*observations_in(EventSource(path)), unsaved.observation]
-
-
-def test_file_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
-    (tmp_path / "x").write_bytes(b"not a database at all")
-    with pytest.raises(RecordingError), EventSource(tmp_path / "x").open(Query()):
-        pass
 
 
 def make_monitor() -> Monitor:

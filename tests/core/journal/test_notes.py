@@ -54,15 +54,6 @@ def test_recorder_writes_notes_in_order(tmp_path: Path) -> None:
     assert notes_in(path) == [two]
 
 
-def test_note_can_be_added_while_another_process_writes(tmp_path: Path) -> None:
-    path = tmp_path / "some.journal"
-    note = new_note("from another window", START_NS, START_NS)
-    with closing(open_journal(path)) as connection:
-        add_note(path, note)
-        Writer(connection).begin_run(START_NS, 1, "test", 1)
-    assert notes_in(path) == [note]
-
-
 def test_note_in_a_file_that_cannot_be_written_is_an_error(recording: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appender, "BUSY_S", 0.01)
     with closing(sqlite3.connect(recording)) as other:

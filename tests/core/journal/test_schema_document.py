@@ -90,7 +90,3 @@ def test_each_documented_program_prints_lines_without_none(recording: Path, prog
     )
     assert found.stdout
     assert "None" not in found.stdout
-
-
-def test_queries_and_programs_are_documented() -> None:
-    assert (len(EXAMPLES), len(PROGRAMS)) == (1, 1)

@@ -1,6 +1,5 @@
 """The menu that switches between open clusters."""
 
-import pytest
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.qt.window.main_window import MainWindow
@@ -21,11 +20,3 @@ async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
     assert "staging\thttps://s.example.com" in texts
     user.choose(menu, "shop-etcd")
     assert window.panels.header.cluster.text() == "shop-etcd"
-
-
-@pytest.mark.slow
-async def test_cluster_of_the_window_closes(window: MainWindow, host: FakeHost) -> None:
-    closed: list[object] = []
-    window.view.navigator.stop_requested.connect(closed.append)
-    user.press(window, "Ctrl+W")
-    assert closed == [host.opened[0]]

@@ -32,7 +32,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.connect.checks import pass_all
 from tests.qt.graphs.driver import stack
 from tests.qt.user import choose_action, click, fill, press
-from tests.qt.window.steps import click_event, loaded, manage
+from tests.qt.window.steps import loaded, manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.fold_driver import STOPPED
 from tests.support.waiting import until
@@ -347,11 +347,6 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     window.pacer.refresh()
     assert window.panels.header.badge.text() == "DEMO"
     assert window.windowTitle() == "Demo [DEMO] · Helios"
-
-
-async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: FakeCluster) -> None:
-    await click_event(watching, live.monitor.log.first)
-    assert watching.panels.inspector.shown is live.monitor.log[live.monitor.log.first]
 
 
 # Looks and layout

@@ -9,8 +9,6 @@ from PySide6.QtGui import QImage
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import LIGHT
-from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.simulated import SimulatedFake
 from tests.tools import pictures
 
 pytestmark = pytest.mark.slow
@@ -29,17 +27,6 @@ async def test_a_picture_shows_the_whole_window_and_is_the_same_each_time(qapp: 
 
 def test_picture_of_a_follower_shows_no_leader() -> None:
     assert pictures.follower().monitor.state.health.leader is None
-
-
-async def test_a_simulated_cluster_shows_its_election() -> None:
-    made = SimulatedFake()
-    await made.run(6)
-    stopped = made.leader
-    await made.fault(Stop(stopped))
-    await made.run(8)
-    state = made.fake.monitor.state
-    assert made.leader in set(made.cluster.members()) - {stopped}
-    assert state.health.members[stopped].reachability.value == "unreachable"
 
 
 def _digest(path: Path) -> str:

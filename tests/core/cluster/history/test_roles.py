@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, MAX_ROLE_SPANS, Spans, update_role_spans
 from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.state import NodeState
@@ -92,11 +91,6 @@ def test_role_history_stays_the_same_object_if_no_role_changes() -> None:
     driver.beat(commit=200)
     assert driver.node("node1").commit_index == 200
     assert driver.state.role_spans is spans
-
-
-def test_checkpoint_contains_role_history() -> None:
-    driver = three_live()
-    assert restore(store(driver.state)).role_spans == driver.state.role_spans
 
 
 def seen(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:

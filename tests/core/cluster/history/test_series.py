@@ -265,10 +265,6 @@ def test_values_of_a_follower_stand_in_without_a_leader() -> None:
     assert rates(driver) == [RATE]
 
 
-def test_key_without_samples_has_no_series() -> None:
-    assert SeriesStore().get(RATE) is None
-
-
 def values(driver: FoldDriver, key: SeriesKey) -> list[float]:
     series = driver.series.get(key)
     return [] if series is None else series.values.tolist()

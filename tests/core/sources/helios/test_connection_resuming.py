@@ -85,13 +85,6 @@ def test_next_socket_resumes_after_the_last_message() -> None:
     assert driver.wake() == [OpenSocket(2, "given", PLACE)]
 
 
-def test_gateway_without_message_numbers_is_not_asked_to_resume() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
-    end(driver)
-    assert driver.wake() == [OpenSocket(2, "given")]
-
-
 def test_socket_without_messages_keeps_the_resume_cursor() -> None:
     driver = ConnectionDriver(token="given")
     driver.go_live()

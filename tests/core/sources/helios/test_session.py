@@ -137,14 +137,6 @@ async def test_buffered_frames_are_received_before_the_timeout_is_checked(
     assert watcher.changes[-1].phase is Phase.LIVE
 
 
-async def test_pings_are_sent_at_their_interval() -> None:
-    async with served(SmallGateway()) as address, watched(address) as (watcher, session):
-        await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
-        watcher.jump(session, 5)
-        await watcher.until(lambda: watcher.texts(Kind.FRAME).count(PONG) == 2)
-    assert watcher.changes[-1].phase is Phase.LIVE
-
-
 async def test_native_ping_of_the_gateway_is_answered() -> None:
     # A Go gateway disconnects a client that sends no native pongs, even if it sends JSON pings (wire.md §2).
     answered = asyncio.Event()

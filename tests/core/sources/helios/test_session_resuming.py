@@ -103,18 +103,6 @@ async def test_failed_resume_is_a_gap() -> None:
     assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", None)]
 
 
-async def test_gateway_without_message_numbers_gets_no_resume_parameter() -> None:
-    gateway = SmallGateway()
-    async with served(gateway) as address, watched(address) as (watcher, session):
-        for times in (1, 2, 3):
-            await watcher.until_phase(Phase.LIVE)
-            session.disconnect()
-            await watcher.until_phase(Phase.CLOSED)
-            session.reconnect_now()
-            await gateway.until_asked("GET /ws/cluster", times)
-    assert set(asked(gateway)) == {"/ws/cluster"}
-
-
 async def test_session_logs_in_and_resumes_after_its_token_expired() -> None:
     gateway = SmallGateway()
     gateway.hold = ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 0))

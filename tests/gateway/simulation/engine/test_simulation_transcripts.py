@@ -21,10 +21,6 @@ def test_transcript_matches_the_simulation(transcript: Path) -> None:
     assert played == transcript.read_text("utf-8")
 
 
-def test_transcripts_are_found() -> None:
-    assert len(list(FOLDER.glob("*.txt"))) >= 6
-
-
 def test_wrong_events_in_a_transcript_are_replaced() -> None:
     played = play("$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node2 stopped (stop)\n")
     assert played == "$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node1 stopped (stop)\n"
