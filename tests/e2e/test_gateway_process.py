@@ -18,10 +18,12 @@ import aiohttp
 import pytest
 import trustme
 
+from tests.support.gateway import close_of, is_alive
+from tests.support.waiting import DEADLINE_S
+
 pytestmark = pytest.mark.slow
 
 COMMAND = [sys.executable, "-W", "error", "-m", "helios_gateway"]
-DEADLINE_S = 180.0
 DEMO = {"username": "admin", "password": "admin123"}
 
 
@@ -142,24 +144,6 @@ class Process:
         """Send a signal and wait for the end; the exit code."""
         self.child.send_signal(number)
         return await asyncio.wait_for(self.child.wait(), DEADLINE_S)
-
-
-async def is_alive(opened: aiohttp.ClientWebSocketResponse[bool]) -> bool:
-    """Whether a ping is answered."""
-    await opened.send_json({"type": "ping"})
-    async with asyncio.timeout(DEADLINE_S):
-        while (message := await opened.receive()).type is aiohttp.WSMsgType.TEXT:
-            if message.json()["type"] == "pong":
-                return True
-    return False
-
-
-async def last_frame(opened: aiohttp.ClientWebSocketResponse[bool]) -> tuple[int | None, str | None]:
-    """The code and the reason that it was closed with."""
-    async with asyncio.timeout(DEADLINE_S):
-        while (message := await opened.receive()).type is aiohttp.WSMsgType.TEXT:
-            pass
-    return message.data, message.extra
 
 
 @pytest.fixture
@@ -292,7 +276,7 @@ async def test_first_account_disables_the_demo_accounts_of_a_process(machine: Ma
     async with machine.serving() as process:
         opened = await process.open()
         machine.add_account("root", "correct horse battery", "--role", "admin")
-        assert (await last_frame(opened))[0] == 4403
+        assert (await close_of(opened))[0] == 4403
         assert await process.log_in() == 401
         await (await process.open({"username": "root", "password": "correct horse battery"})).close()
 

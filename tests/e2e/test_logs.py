@@ -41,7 +41,6 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     assert not list((tmp_path / "scratch").iterdir())
 
 
-@pytest.mark.slow
 def test_stops_in_turn_have_their_own_times_causes_and_outages(shell: Shell, logs: list[str]) -> None:
     assert [line.split(" ", 3)[3] for line in shell.run("incidents", *logs).stdout.splitlines()] == [
         "cp2 was stopped for 10 s (killed or crashed); there was no leader for 1.2 to 1.6 s",
@@ -50,7 +49,6 @@ def test_stops_in_turn_have_their_own_times_causes_and_outages(shell: Shell, log
     ]
 
 
-@pytest.mark.slow
 def test_hostile_warning_is_saved_and_shown_as_text(shell: Shell, tmp_path: Path) -> None:
     log, saved, report = (tmp_path / name for name in ("n1.log", "n1.helios", "n1.html"))
     log.write_text(f"{written(LEADER)}\n" + written("odd <script>\x1b[2J", 9, "warn", {"error": "its cause"}) + "\n")
@@ -68,7 +66,6 @@ def test_info_names_the_logs_and_not_the_temporary_file(shell: Shell, logs: list
     assert str(tmp_path / "scratch") not in shown
 
 
-@pytest.mark.slow
 def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     saved = str(tmp_path / "night.helios")
     assert shell.run("trim", str(tmp_path / "cp*.log"), "--out", saved).returncode == 0
@@ -76,7 +73,6 @@ def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], t
     assert "cannot be mixed with logs" in shell.run("incidents", saved, *logs).stderr
 
 
-@pytest.mark.slow
 def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     assert shell.run("report", *logs, "--out", str(tmp_path / "a.html")).returncode == 0
     page = read_page((tmp_path / "a.html").read_text(encoding="utf-8"))
@@ -104,7 +100,6 @@ def test_export_of_logs_leaves_nothing_out(shell: Shell, logs: list[str], tmp_pa
     assert "left out" not in errors
 
 
-@pytest.mark.slow
 def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
     with Path(logs[0]).open("rb") as log:
         command = [sys.executable, "-m", "helios_desktop", "incidents", "-"]

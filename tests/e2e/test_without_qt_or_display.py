@@ -35,7 +35,6 @@ def run(program: list[str], environment: dict[str, str], folder: Path, for_s: fl
     return done.returncode, done.stdout, done.stderr
 
 
-@pytest.mark.slow
 def test_commands_work_without_qt(tmp_path: Path) -> None:
     command = ["-c", WITHOUT_QT, "tail", "--demo", "--type", "status", "--for"]
     code, out, _ = given_time(
@@ -106,7 +105,6 @@ def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path)
     assert (code, "“doctor”" in err) == (1, True)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: Path) -> None:
     endpoint = {"ETCDCTL_ENDPOINTS": "http://no-such-host.invalid:1", "RES_OPTIONS": "timeout:1 attempts:1"}
@@ -114,7 +112,6 @@ def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: P
     assert (code, "no-such-host" in err) == (3, True)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11 and Wayland")
 @needs_qt
 @pytest.mark.parametrize(
@@ -149,7 +146,6 @@ sys.exit(main())
 """
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no passwd entries")
 @pytest.mark.parametrize("home", [None, "", "."])
 def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, home: str | None) -> None:
@@ -171,7 +167,6 @@ sys.exit(code or "textual" in sys.modules)
 """
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path: Path) -> None:
     code, out, _err = given_time(
@@ -182,7 +177,6 @@ def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path
     assert "pong" not in out
 
 
-@pytest.mark.slow
 @needs_qt
 def test_screenshot_needs_no_display(tmp_path: Path) -> None:
     picture = tmp_path / "window.png"
@@ -214,21 +208,18 @@ main(sys.argv[1:])
 """
 
 
-@pytest.mark.slow
 @needs_qt
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert (code, out) == (0, "Watch a Helios cluster\n['Inter']\n")
 
 
-@pytest.mark.slow
 @needs_qt
 def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS, "--demo"], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert (code, out.splitlines()[0]) == (0, "Starting the demo…")
 
 
-@pytest.mark.slow
 @needs_qt
 def test_unwritable_screenshot_is_an_error(tmp_path: Path) -> None:
     program = ["-m", "helios_desktop", "--demo", "--screenshot", "/proc/window.png", "--after", "1"]

@@ -14,7 +14,7 @@ import pytest
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.support.gateway import serving
+from tests.support.gateway import next_of, serving
 from tests.support.systems import posix_processes
 from tests.support.waiting import until
 
@@ -76,16 +76,16 @@ async def test_closed_port_closes_only_its_own_sockets() -> None:
             return served.http.ws_connect(f"{ports[node].url}/ws/cluster?node={names}", headers=served.headers)
 
         async with open_at("node1", "node2") as elsewhere, open_at("node2", "node1") as there:
-            await served.next_of(elsewhere, "status")
-            await served.next_of(there, "status")
+            await next_of(elsewhere, "status")
+            await next_of(there, "status")
             await served.fault(fault="stop", node="node2")
             async with asyncio.timeout(60):
                 async for _ in there:
                     pass
             assert there.close_code == 1001
-            await served.next_of(elsewhere, "error")
+            await next_of(elsewhere, "error")
             await elsewhere.send_str('{"type":"ping"}')
-            await served.next_of(elsewhere, "pong")
+            await next_of(elsewhere, "pong")
 
 
 async def test_busy_port_is_retried_and_logged_once(

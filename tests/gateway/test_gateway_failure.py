@@ -2,11 +2,10 @@
 
 import asyncio
 
-import aiohttp
 import pytest
 
 from helios_gateway.backend import Notice
-from tests.support.gateway import serving
+from tests.support.gateway import close_of, serving
 
 
 async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCaptureFixture) -> None:
@@ -19,7 +18,5 @@ async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCa
         served.gateway.cluster.listen(break_down)
         async with asyncio.timeout(60):
             await served.gateway.failed.wait()
-            while (frame := await ws.receive()).type is aiohttp.WSMsgType.TEXT:
-                pass
-        assert frame.type is aiohttp.WSMsgType.CLOSE
+        await close_of(ws)
     assert "a task of the server failed" in caplog.text

@@ -25,6 +25,7 @@ from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.gateway import close_of, log_in, ping
 from tests.support.systems import posix_files, posix_processes
 from tests.support.waiting import until
 
@@ -76,19 +77,10 @@ class Running:
 
     async def open(self, account: dict[str, str] = ADMIN) -> aiohttp.ClientWebSocketResponse[bool]:
         """A socket that has had its first status."""
-        async with self.http.post(f"{self.url}/api/auth/login", json=account) as answer:
-            token = (await answer.json())["token"]
-        headers = {"Authorization": f"Bearer {token}"}
+        headers = {"Authorization": f"Bearer {await log_in(self.url, **account)}"}
         opened = await self.http.ws_connect(f"{self.url}/ws/cluster", headers=headers, autoclose=False)
         assert (await opened.receive_json(timeout=60))["type"] == "status"
         return opened
-
-    async def frame_that_ends(self, opened: aiohttp.ClientWebSocketResponse[bool]) -> Any:
-        """Return the first frame that is not a message."""
-        async with asyncio.timeout(60):
-            while (frame := await opened.receive()).type is aiohttp.WSMsgType.TEXT:
-                pass
-        return frame
 
 
 @asynccontextmanager
@@ -133,8 +125,7 @@ async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None
         sockets = [await item.open() for _ in range(3)]
         os.kill(os.getpid(), signal.SIGTERM)
         for opened in sockets:
-            frame = await item.frame_that_ends(opened)
-            assert (frame.type, frame.data, frame.extra) == (aiohttp.WSMsgType.CLOSE, 1001, "the server is stopping")
+            assert await close_of(opened) == (1001, "the server is stopping")
             await opened.close()
         assert await asyncio.wait_for(item.ending, 60) is True
 
@@ -195,8 +186,7 @@ async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest
         async with item.http.get(f"{item.url}/admin/cluster/status", headers=page) as answer:
             assert answer.status == 401
         await (await item.open(READONLY)).close()
-        await opened.send_json({"type": "ping"})
-        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(opened) == "pong"
         await opened.close()
     assert "restart helios-gateway" not in caplog.text
 
@@ -208,13 +198,11 @@ async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins()
         item.service.reload()
         watching, opened = await item.open(READONLY), await item.open()
         item.service.reload()
-        await watching.send_json({"type": "ping"})
-        assert (await watching.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(watching) == "pong"
         item.result.append(Config())
         item.service.reload()
-        assert (await item.frame_that_ends(watching)).data == 4403
-        await opened.send_json({"type": "ping"})
-        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        assert (await close_of(watching))[0] == 4403
+        assert await ping(opened) == "pong"
         await watching.close()
         await opened.close()
 
@@ -233,18 +221,14 @@ async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFi
     assert named == ["restart helios-gateway to apply changes to server.port, server.node"] * 2
 
 
-@pytest.mark.parametrize("wrong", [ConfigError("gateway.toml, line 2: server.prot is unknown")])
-async def test_invalid_configuration_is_logged_and_changes_nothing(
-    wrong: Exception, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_invalid_configuration_is_logged_and_changes_nothing(caplog: pytest.LogCaptureFixture) -> None:
     async with running() as item:
         opened = await item.open()
         rules = item.gateway.access.rules
-        item.result.append(wrong)
+        item.result.append(ConfigError("gateway.toml, line 2: server.prot is unknown"))
         item.service.reload()
         assert item.gateway.access.rules is rules
-        await opened.send_json({"type": "ping"})
-        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(opened) == "pong"
         await opened.close()
     assert "previous configuration stays in use: gateway.toml, line 2: server.prot is unknown" in caplog.text
 

@@ -10,9 +10,12 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.loop import new_loop
-from helios_desktop.qt.style.theme import load_fonts
+from helios_desktop.qt.style.theme import DARK, load_fonts
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.captured_cluster import RealCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
 from tests.support.recordings import journal, written
 from tests.support.window import main_window
@@ -100,3 +103,18 @@ async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeClus
     await written(made)
     yield made
     await made.monitor.close_recording()
+
+
+@pytest.fixture
+def view(qapp: QApplication) -> ViewContext:
+    """Return a context that shows nothing."""
+    return ViewContext(DARK, TimeStyle.UTC)
+
+
+@pytest.fixture
+def cluster() -> RealCluster:
+    """Return three real gateways that have reported for a while; node-3 leads."""
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    return made

@@ -24,9 +24,7 @@ class Ring:
     def beat(self, beats: int = 1, entries: int = 120) -> None:
         """Let five seconds pass, in which so many entries are committed; then all gateways send status and latency."""
         for _beat in range(beats):
-            for _second in range(5):
-                self.fake.now_s += 1
-                self.fake.tick()
+            self.fake.wait(5)
             self.commit += entries
             for number, name in enumerate(self.names):
                 if name not in self.down:

@@ -108,7 +108,6 @@ def test_logout_is_accepted_only_after_the_cleanup() -> None:
     assert (ended.returncode, ended.stdout) == (0, "left cleanly\naccepted: True\n"), ended.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
 @posix_processes
 def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause: str) -> None:

@@ -9,11 +9,11 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.qt.worker import JournalWorker, OpenFile, Priority
-from tests.qt.recorded import Recording
+from tests.support.journals import scenario, write_journal
 
 
 def test_worker_closed_during_a_query_is_destroyed_in_the_main_thread(qtbot: QtBot, tmp_path: Path) -> None:
-    Recording(tmp_path / "a.journal").close()
+    write_journal(tmp_path / "a.journal", scenario(1))
     is_asked, may_answer = threading.Event(), threading.Event()
     died_in: list[threading.Thread] = []
 
@@ -37,7 +37,7 @@ def test_worker_closed_during_a_query_is_destroyed_in_the_main_thread(qtbot: QtB
 
 
 def test_closed_file_is_not_opened_again(tmp_path: Path) -> None:
-    Recording(tmp_path / "a.journal").close()
+    write_journal(tmp_path / "a.journal", scenario(1))
     file = OpenFile(tmp_path / "a.journal")
     file.reader()
     file.close()

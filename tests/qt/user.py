@@ -7,8 +7,8 @@ for a user, and a control that is hidden, covered or disabled does not get them.
 from pathlib import Path
 from typing import TypeVar
 
-from PySide6.QtCore import QModelIndex, QPoint, Qt
-from PySide6.QtGui import QAction, QKeySequence, QTextCursor
+from PySide6.QtCore import QModelIndex, QPoint, QPointF, Qt
+from PySide6.QtGui import QAction, QKeySequence, QTextCursor, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -72,6 +72,13 @@ def point(widget: QWidget, at: QPoint | None = None) -> None:
 def double_click(widget: QWidget, at: QPoint | None = None) -> None:
     place = _place(widget, at)
     QTest.mouseDClick(widget.window().windowHandle(), LEFT, NO_MODIFIER, place)
+
+
+def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
+    """Turn the wheel away from the user, by default over the middle of a widget."""
+    place, turn = QPointF(widget.rect().center() if at is None else at), QPoint(0, 120 * notches)
+    nothing = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
+    QApplication.sendEvent(widget, QWheelEvent(place, widget.mapToGlobal(place), QPoint(), turn, *nothing, False))
 
 
 def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButton = LEFT) -> None:

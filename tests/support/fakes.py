@@ -13,6 +13,7 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
     Cause,
@@ -67,6 +68,22 @@ class SpyMonitor(Monitor):
         self.disconnects += 1
 
 
+class RecordingMonitor(SpyMonitor):
+    """A monitor whose recording stands as the test says."""
+
+    status: RecordingStatus | None = None
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        """What the test says."""
+        return self.status
+
+    @property
+    def recording_path(self) -> Path | None:
+        """A path that is not read."""
+        return None if self.status is None else Path("/recordings/demo.journal")
+
+
 class FakeCluster:
     """The messages of the gateways of one cluster, on a clock that the test moves; by default one, of the demo.
 
@@ -102,6 +119,12 @@ class FakeCluster:
     def tick(self) -> None:
         """Let the monitor know that time went by."""
         self.see(tick(self.now_ns))
+
+    def wait(self, seconds: int) -> None:
+        """Let so many seconds go by without a message, with a tick each."""
+        for _second in range(seconds):
+            self.now_s += 1
+            self.tick()
 
     def frame(self, observer: str, message_type: str, data: object) -> None:
         """Let an observer receive a message."""
@@ -193,10 +216,15 @@ class FakeHost:
 
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Let a cluster be open."""
-        opened = OpenCluster(fake.monitor.config)
-        opened.monitor = fake.monitor
-        self.opened = (*self.opened, opened)
-        return opened
+        self.opened = (*self.opened, open_cluster(fake.monitor))
+        return self.opened[-1]
+
+
+def open_cluster(source: ClusterSource, demo: DemoAccess | None = None) -> OpenCluster:
+    """Return an open cluster that the test feeds."""
+    opened = OpenCluster(source.config, demo)
+    opened.monitor = cast("Monitor", source)
+    return opened
 
 
 def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | None = None) -> None:
@@ -207,9 +235,7 @@ def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | Non
         view.navigator.follow_clusters(())
         view.navigator.go_live()
     else:
-        cluster = OpenCluster(source.config, demo)
-        cluster.monitor = cast("Monitor", source)
-        view.navigator.show(cluster)
+        view.navigator.show(open_cluster(source, demo))
 
 
 def view_of(fake: FakeCluster, times: TimeStyle = TimeStyle.UTC) -> ViewContext:

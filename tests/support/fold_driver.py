@@ -1,6 +1,7 @@
 """Plays messages of a cluster one by one, for the tests of the fold."""
 
 import json
+import math
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -69,15 +70,19 @@ def keep(events: list[Event], reported: Iterable[Event]) -> None:
 
 
 class FoldDriver:
-    """Folds observations. The time passes only in `wait`. Each call returns the events that it caused."""
+    """Folds observations. The time passes only in `wait`. Each call returns the events that it caused.
 
-    def __init__(self) -> None:
+    live: the gateways that are connected from the start
+    """
+
+    def __init__(self, *live: str) -> None:
         self.state = ClusterState()
         self.series = SeriesStore()
         self.events: list[Event] = []
         self.observations: list[Observation] = []
         self.now_ns = START_S * NS
         self.epochs: dict[str, int] = {}
+        self.live(*live)
 
     def see(self, observation: Observation) -> tuple[Event, ...]:
         """Fold one observation, and add its samples to the series."""
@@ -218,8 +223,7 @@ def types(events: tuple[Event, ...] | list[Event]) -> list[str]:
 
 def three_live() -> FoldDriver:
     """Return a cluster of three members, each with its own gateway. node1 is leader in term 1."""
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.beat()
     return driver
 
@@ -247,3 +251,12 @@ def captured(path: Path) -> list[Observation]:
     last_s = (seen[-1].received_ns - START_S * NS) // NS
     seen += [tick((START_S + second) * NS) for second in range(1, last_s + 1)]
     return sorted(seen, key=lambda observation: observation.received_ns)
+
+
+def played(path: Path, until_s: float = math.inf) -> FoldDriver:
+    """Return a driver that has folded a captured scenario, up to this second."""
+    driver = FoldDriver()
+    for observation in captured(path):
+        if observation.received_ns <= (START_S + until_s) * NS:
+            driver.see(observation)
+    return driver

@@ -1,10 +1,10 @@
-"""A gateway for one test, with a client that is logged in."""
+"""A gateway for one test, with a client that is logged in, and what clients of any gateway do."""
 
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeAlias
 
 import aiohttp
 
@@ -14,6 +14,9 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.waiting import DEADLINE_S
+
+Socket: TypeAlias = "aiohttp.ClientWebSocketResponse[bool]"
 
 SLOW = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
 """Periods so long that no periodic message is sent during a test."""
@@ -51,24 +54,21 @@ class Served:
         self.refresh_token = result["refresh_token"]
         return result
 
-    async def open(self, node: str = "", **options: Any) -> aiohttp.ClientWebSocketResponse[bool]:
+    async def ask(self, method: str, path: str, **options: Any) -> tuple[int, str]:
+        """Send a request, and return the status and the body of the response."""
+        async with self.http.request(method, self.url + path, **options) as answer:
+            return answer.status, await answer.text()
+
+    async def open(self, node: str = "", **options: Any) -> Socket:
         """Open a socket."""
         url = f"{self.url}/ws/cluster" + (f"?node={node}" if node else "")
-        opened: aiohttp.ClientWebSocketResponse[bool] = await self.http.ws_connect(url, headers=self.headers, **options)
+        opened: Socket = await self.http.ws_connect(url, headers=self.headers, **options)
         return opened
 
     async def fault(self, **body: Any) -> None:
         """Inject a fault, which must succeed."""
         async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as answer:
             assert (answer.status, await answer.json()) == (200, {"ok": True})
-
-    async def next_of(self, socket: aiohttp.ClientWebSocketResponse[bool], message_type: str) -> dict[str, Any]:
-        """Return the next message of that type, and skip others."""
-        async with asyncio.timeout(60):
-            while True:
-                message: dict[str, Any] = await socket.receive_json()
-                if message["type"] == message_type:
-                    return message
 
 
 @asynccontextmanager
@@ -93,3 +93,44 @@ async def serving(
         if is_logged_in:
             await served.log_in()
         yield served
+
+
+async def log_in(url: str, username: str = "admin", password: str = "admin123", **options: Any) -> str:  # noqa: S107 - the guide's demo login
+    """Log in on a connection of its own, and return the token. `options` are those of the request."""
+    body = {"username": username, "password": password}
+    async with aiohttp.ClientSession() as http, http.post(f"{url}/api/auth/login", json=body, **options) as answer:
+        return str((await answer.json())["token"])
+
+
+async def next_of(socket: Socket, message_type: str, **data: object) -> dict[str, Any]:
+    """Return the next message of that type that contains `data`, and skip others."""
+    async with asyncio.timeout(DEADLINE_S):
+        while True:
+            message: dict[str, Any] = await socket.receive_json()
+            if message["type"] == message_type and (not data or data.items() <= message["data"].items()):
+                return message
+
+
+async def ping(socket: Socket) -> str:
+    """Send a ping, and return the type of the next message."""
+    await socket.send_json({"type": "ping"})
+    return str((await socket.receive_json(timeout=DEADLINE_S))["type"])
+
+
+async def is_alive(socket: Socket) -> bool:
+    """Return whether a ping is answered, perhaps after other messages."""
+    await socket.send_json({"type": "ping"})
+    async with asyncio.timeout(DEADLINE_S):
+        while (frame := await socket.receive()).type is aiohttp.WSMsgType.TEXT:
+            if frame.json()["type"] == "pong":
+                return True
+    return False
+
+
+async def close_of(socket: Socket) -> tuple[int, str]:
+    """Skip all messages, and return the code and the reason of the close frame."""
+    async with asyncio.timeout(DEADLINE_S):
+        while (frame := await socket.receive()).type is aiohttp.WSMsgType.TEXT:
+            pass
+    assert frame.type is aiohttp.WSMsgType.CLOSE, frame
+    return frame.data, frame.extra or ""

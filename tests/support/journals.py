@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.database import open_journal
@@ -46,17 +47,14 @@ def status(second: float, *, term: int = 5, leader: str = "node1", commit: int =
     return frame(second, {"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": data})
 
 
-def scenario(seconds: int, *, elections: Sequence[int] = (), writes_s: int = 10**9) -> list[Observation]:
-    """Return the observations of a connection with one status per second, and a new leader at each of `elections`.
-
-    writes_s: the writes end after so many seconds
-    """
+def scenario(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:
+    """Return the observations of a connection with one status per second, and a new leader at each of `elections`."""
     observations = [connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))]
     term, leader = 5, "node1"
     for second in range(seconds):
         if second in elections:
             term, leader = term + 1, "node2" if leader == "node1" else "node1"
-        observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + min(second, writes_s)))
+        observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + second))
         observations.append(tick(START_NS + (second + 1) * NS))
     return observations
 
@@ -88,3 +86,14 @@ def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
     """Return the events as those of a live cluster, numbered from `first`."""
     numbered, end = list(enumerate(events, first)), first + len(events)
     return LiveUpdate(numbered, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)
+
+
+def events_from(*messages: object) -> list[Event]:
+    """Return the events of messages that are received one per second. Values other than text become JSON."""
+    live = connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))
+    state, _connection_events = fold(ClusterState(), live)
+    events: list[Event] = []
+    for second, message in enumerate(messages):
+        state, new_events = fold(state, frame(second, message))
+        events += new_events
+    return events

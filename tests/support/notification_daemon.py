@@ -12,6 +12,7 @@ from jeepney.io.asyncio import DBusConnection, DBusRouter, Proxy, open_dbus_conn
 from jeepney.low_level import HeaderFields, Message, MessageType
 from jeepney.wrappers import DBusAddress, new_method_return, new_signal
 
+from helios_desktop.core.system.tasks import in_background
 from helios_desktop.qt.alerts.notification_service import LAUNCHER, NAME, PATH
 
 DBUS_DAEMON = shutil.which("dbus-daemon")
@@ -86,9 +87,5 @@ async def notification_daemon(address: str, *capabilities: str) -> AsyncIterator
             await Proxy(message_bus, router).RequestName(NAME)
             await Proxy(message_bus, router).AddMatch(MatchRule(type="signal", interface=LAUNCHER))
         daemon = NotificationDaemon(connection, list(capabilities))
-        serving = asyncio.create_task(daemon.serve())
-        try:
+        async with in_background(daemon.serve(), "serving"):
             yield daemon
-        finally:
-            serving.cancel()
-            await asyncio.wait({serving})

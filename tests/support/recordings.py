@@ -39,8 +39,7 @@ def go_on(
 ) -> None:
     """Let so many seconds go by: a tick each, and a status of each node every five."""
     for second in range(seconds):
-        fake.now_s += 1
-        fake.tick()
+        fake.wait(1)
         if second % 5 == 0:
             for node in nodes:
                 fake.status(node, leader=leader, term=term, commit=104_221 + round(fake.now_s - START_S))

@@ -1,21 +1,20 @@
 """Writes recordings and their reports, and parses the reports as a browser does."""
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
 from dataclasses import dataclass, field
 from datetime import UTC
 from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
-from helios_desktop.core.cluster.history.series import Versions, new_samples, versions
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.history.series import Versions, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.database import open_recording
-from helios_desktop.core.journal.notes import Note, put
-from helios_desktop.core.journal.writer import Checkpoint, Item, RecordingGap, Writer
+from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.recordings.projection_writer import checkpoint_of
 
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "https://node1:8443"}
 CHECKPOINT_EVERY = 5_000
@@ -52,7 +51,7 @@ def record_with_a_hole(
         picture.apply(observation)
     writer.write([RecordingGap(lost[0].received_ns, after[0].received_ns, "disk full", len(lost))])
     fold_into(writer, picture, after[:1])
-    writer.write([_checkpoint(picture, {})])
+    writer.write([checkpoint_of(picture, {})])
     fold_into(writer, picture, after[1:])
     connection.close()
     return path
@@ -65,26 +64,12 @@ def fold_into(writer: Writer, picture: ClusterProjection, seen: Sequence[Observa
     for number, observation in enumerate(seen, start=1):
         waiting.append(picture.apply(observation))
         if number % CHECKPOINT_EVERY == 0:
-            waiting.append(_checkpoint(picture, kept))
+            waiting.append(checkpoint_of(picture, kept))
             kept = versions(picture.series)
         if len(waiting) >= _BATCH:
             writer.write(waiting)
             waiting = []
     writer.write(waiting)
-
-
-def _checkpoint(picture: ClusterProjection, kept: Versions) -> Checkpoint:
-    samples = new_samples(picture.series, kept)
-    return Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), samples)
-
-
-def write_note(path: Path, note: Note) -> None:
-    """Add a note to a recording that is not open."""
-    import sqlite3  # noqa: PLC0415
-
-    with closing(sqlite3.connect(path)) as connection, connection:
-        put(connection, note)
-    connection.close()
 
 
 @dataclass

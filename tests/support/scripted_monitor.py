@@ -64,14 +64,16 @@ class ScriptedMonitor(Monitor):
 
     def __init__(
         self,
-        script: Sequence[Observation],
+        script: Sequence[Observation | str],
         topics: frozenset[Topic],
         gateways: str,
         appender: JournalAppender | None = None,
     ) -> None:
         config = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"), topics=topics)
         super().__init__(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
-        self._script = script
+        self._script = [
+            Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
+        ]
         self.has_played = asyncio.Event()
 
     async def run(self) -> None:
@@ -87,10 +89,7 @@ def monitor_of(
     *script: Observation | str, topics: frozenset[Topic] = ALL_TOPICS, gateways: str = OBSERVER
 ) -> ScriptedMonitor:
     """Create a monitor from observations, or from the texts of frames."""
-    observations = [
-        Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
-    ]
-    return ScriptedMonitor(observations, topics, gateways)
+    return ScriptedMonitor(script, topics, gateways)
 
 
 class ScriptedCluster(LiveCluster):
@@ -101,12 +100,9 @@ class ScriptedCluster(LiveCluster):
 
 def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> ScriptedCluster:
     """Create a cluster to record from observations, or from the texts of frames."""
-    observations = [
-        Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
-    ]
 
     def make_monitor(appender: JournalAppender | None) -> Monitor:
-        monitor = ScriptedMonitor(observations, ALL_TOPICS, gateways, appender)
+        monitor = ScriptedMonitor(script, ALL_TOPICS, gateways, appender)
         object.__setattr__(cluster, "monitor", monitor)
         return monitor
 

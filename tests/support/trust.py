@@ -1,7 +1,8 @@
-"""Turns trustme's certificates into the files that `Tls` reads."""
+"""Turns trustme's certificates into the files that `Tls` reads, and into the context of a server."""
 
 import atexit
 import functools
+import ssl
 import tempfile
 from pathlib import Path
 
@@ -27,3 +28,10 @@ def pem_file(blob: trustme.Blob) -> str:
 def trusting(authority: trustme.CA, client: trustme.LeafCert | None = None) -> Tls:
     """Return settings that trust only this CA, with a client certificate if there is one."""
     return Tls(pem_file(authority.cert_pem), pem_file(client.private_key_and_cert_chain_pem) if client else "")
+
+
+def server_tls(authority: trustme.CA, *names: str) -> ssl.SSLContext:
+    """Return the context of a server with a certificate of this CA, by default for 127.0.0.1."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    authority.issue_cert(*names or ["127.0.0.1"]).configure_cert(context)
+    return context

@@ -1,6 +1,5 @@
 """`incidents` of recordings and of live clusters."""
 
-import asyncio
 import io
 import json
 import sqlite3
@@ -17,6 +16,7 @@ from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
+from helios_desktop.core.system.tasks import in_background
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
 from tests.support.journals import write_journal
 from tests.support.scripted_monitor import monitor_of
@@ -93,7 +93,6 @@ async def test_time_range_has_the_incidents_that_overlap_it(observations: list[O
     assert "node3" in line
 
 
-@pytest.mark.slow
 async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
     observations: list[Observation], tmp_path: Path
 ) -> None:
@@ -127,7 +126,6 @@ async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path
     assert 20 <= record["duration_s"] < 60
 
 
-@pytest.mark.slow
 async def test_reanalyze_needs_only_the_observations(observations: list[Observation], tmp_path: Path) -> None:
     path = tmp_path / "a.helios"
     write_journal(path, observations)
@@ -161,10 +159,8 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
 ) -> None:
     out, err = io.StringIO(), io.StringIO()
     monitor = monitor_of(*observations, gateways="node1:80,node2:80,node3:80")
-    printing = asyncio.create_task(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False))
-    await monitor.has_played.wait()
-    printing.cancel()
-    await asyncio.wait({printing})
+    async with in_background(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False), "incidents"):
+        await monitor.has_played.wait()
     begun, over, second = out.getvalue().splitlines()
     assert "node2 is stopped" in begun
     assert "node2 was " in over

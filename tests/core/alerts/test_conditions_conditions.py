@@ -109,8 +109,7 @@ def test_split_brain_is_a_critical_incident() -> None:
 
 
 def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
-    driver = FoldDriver()
-    driver.live(*(f"{node}:8443" for node in THREE))
+    driver = FoldDriver(*(f"{node}:8443" for node in THREE))
     for node in THREE:
         driver.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
     driver.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)

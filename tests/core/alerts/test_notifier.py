@@ -242,7 +242,6 @@ async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
     assert bodies[-1]["text"].startswith("Critical (update): Test: No data from any")
 
 
-@pytest.mark.slow
 async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
         cluster.run(20, but=("node1",))

@@ -32,8 +32,7 @@ def report(
 
 def watched(*gateways: str) -> FoldDriver:
     """Return a healthy cluster, with a connection to these gateways."""
-    driver = FoldDriver()
-    driver.live(*gateways)
+    driver = FoldDriver(*gateways)
     report(driver, reporting=gateways)
     return driver
 

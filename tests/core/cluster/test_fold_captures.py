@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, Term
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.report import Role
-from tests.support.fold_driver import NS, START_S, FoldDriver, captured, keep
+from tests.support.fold_driver import NS, START_S, FoldDriver, captured, keep, played
 
 SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
@@ -121,13 +121,6 @@ OTHERS = {
     "forced_broadcast_each",  # its pushes were invented and conflict with its statuses
     "leader_stopped_election_upstream_wiring",  # below
 }
-
-
-def played(path: Path) -> FoldDriver:
-    driver = FoldDriver()
-    for observation in captured(path):
-        driver.see(observation)
-    return driver
 
 
 def changes(driver: FoldDriver) -> list[tuple[str, object]]:

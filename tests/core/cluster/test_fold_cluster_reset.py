@@ -13,8 +13,7 @@ def start_again(driver: FoldDriver, *gateways: str) -> None:
 
 
 def test_cluster_reset_starts_with_the_new_term() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1", "Leader", 7, 5_000)
     driver.frame("node1", "latency", latency(peer("node2", reachable=False)))
     driver.wait(1)
@@ -76,8 +75,7 @@ def test_cluster_reset_is_detected_when_no_node_reports_the_old_term() -> None:
 
 
 def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
-    driver = FoldDriver()
-    driver.live("gateway")
+    driver = FoldDriver("gateway")
     driver.status("gateway", "Leader", 9, 1_000, node="node1")
     driver.frame("gateway", "error", STOPPED)
     driver.status("gateway", "Follower", 2, 7, leader="node2", node="node1")
@@ -95,8 +93,7 @@ def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
 
 
 def test_cluster_reset_discards_the_lag() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     driver.status("node1", "Leader", 7, 140)
     driver.status("node2", "Follower", 7, 100)
     assert driver.node("node2").lag == 40
@@ -108,8 +105,7 @@ def test_cluster_reset_discards_the_lag() -> None:
 
 
 def test_cluster_reset_keeps_past_leaderships() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1", "Leader", 7)
     driver.status("node1", "Follower", 8, leader="node2")
     driver.status("node1", "Candidate", 9, leader="")

@@ -16,8 +16,7 @@ NO_LEADER = "no observed member has a leader"
 
 
 def test_three_reports_are_merged_with_one_leader_event() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     assert types(driver.beat()) == ["leader_change"]
     assert list(driver.state.nodes) == list(THREE)
     driver.tick()
@@ -105,8 +104,7 @@ def test_status_timeout_does_not_depose_the_leader() -> None:
 
 
 def test_leader_is_lost_if_no_node_knows_one() -> None:
-    driver = FoldDriver()
-    driver.live("node2", "node3")
+    driver = FoldDriver("node2", "node3")
     driver.beat(but=("node1",))
     driver.wait(1)
     assert types(driver.status("node2", leader="")) == []
@@ -116,8 +114,7 @@ def test_leader_is_lost_if_no_node_knows_one() -> None:
 
 @pytest.mark.parametrize(("state", "term"), [("Follower", 2), ("Candidate", 1)])
 def test_leader_without_a_gateway_is_lost_if_the_others_have_none(state: str, term: int) -> None:
-    driver = FoldDriver()
-    driver.live("node2", "node3")
+    driver = FoldDriver("node2", "node3")
     driver.beat(but=("node1",))
     events = [*driver.status("node2", state, term, leader=""), *driver.status("node3", state, term, leader="")]
     assert LeaderLost("node1", 1, NO_LEADER) in [event.body for event in events]
@@ -131,8 +128,7 @@ def test_repeated_candidacy_is_in_a_later_term() -> None:
 
 
 def test_follower_reports_the_leader_but_no_other_node() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     driver.status("node2")
     leader, members = driver.node("node1"), driver.state.health.members
     assert (members["node1"].role, members["node3"].role) == (Role.LEADER, Role.UNKNOWN)
@@ -140,7 +136,6 @@ def test_follower_reports_the_leader_but_no_other_node() -> None:
 
 
 def test_first_election_is_in_term_1() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 1})
     assert driver.observer("node1").report.present_term == 1

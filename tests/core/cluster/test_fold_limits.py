@@ -30,15 +30,9 @@ def guide_status(node: str, peers: list[str], commit: int = 1) -> dict[str, obje
     return {"node_id": node, "state": "Leader", "term": 6, "commit_index": commit, "leader": node, "peers": peers}
 
 
-def live() -> FoldDriver:
-    driver = FoldDriver()
-    driver.live("node1")
-    return driver
-
-
 @pytest.mark.parametrize("is_real", [False, True])
 def test_status_with_too_many_members_is_counted_but_does_not_change_them(*, is_real: bool) -> None:
-    driver = live()
+    driver = FoldDriver("node1")
     driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     data = real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)) if is_real else guide_status("node1", TOO_MANY, 2)
     assert types(driver.frame("node1", "status", data)) == []
@@ -49,7 +43,7 @@ def test_status_with_too_many_members_is_counted_but_does_not_change_them(*, is_
 
 
 def test_added_members_do_not_exceed_the_limit() -> None:
-    driver = live()
+    driver = FoldDriver("node1")
     driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     for name in TOO_MANY[: MAX_MEMBERS + 5]:
         driver.frame("node1", "peer_change", {"peer_id": name, "event_type": "added"})
@@ -57,7 +51,7 @@ def test_added_members_do_not_exceed_the_limit() -> None:
 
 
 def test_role_history_of_many_removed_members_is_dropped() -> None:
-    driver = live()
+    driver = FoldDriver("node1")
     for begin in (0, 90, 180):
         driver.frame("node1", "status", guide_status("node1", TOO_MANY[begin : begin + 90]))
         driver.wait(5)
@@ -65,7 +59,7 @@ def test_role_history_of_many_removed_members_is_dropped() -> None:
 
 
 def test_many_metric_and_rpc_names_stay_within_limits() -> None:
-    driver = live()
+    driver = FoldDriver("node1")
     driver.frame("node1", "status", guide_status("node1", ["node2"]))
     for begin in range(0, 3 * MAX_METRICS, 1_000):
         metrics = {f"metric{begin + number}": {"type": "gauge", "value": 1} for number in range(1_000)}
@@ -81,7 +75,7 @@ def test_many_metric_and_rpc_names_stay_within_limits() -> None:
 
 
 def test_rest_response_with_too_many_members_is_counted() -> None:
-    driver = live()
+    driver = FoldDriver("node1")
     driver.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
     assert driver.state.members.keys() == set(THREE)

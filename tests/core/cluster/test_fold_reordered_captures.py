@@ -85,8 +85,7 @@ def _assert_no_duplicates(events: list[Event]) -> None:
 
 @given(st.permutations(range(6)))
 def test_election_reports_can_arrive_in_any_order(order: list[int]) -> None:
-    driver = FoldDriver()
-    driver.live("gw1", "gw2", "gw3")
+    driver = FoldDriver("gw1", "gw2", "gw3")
     tellings = (
         ("gw1", "Leader", 1, "node1"),
         ("gw2", "Follower", 1, "node2"),

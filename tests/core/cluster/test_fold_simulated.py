@@ -9,9 +9,7 @@ def is_simulated(driver: FoldDriver) -> bool:
 
 
 def test_cluster_is_simulated_if_a_gateway_says_so() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
-    driver.live("node2")
+    driver = FoldDriver("node1", "node2")
     assert not is_simulated(driver)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=1, prev=0, simulated=True)
     assert is_simulated(driver)
@@ -22,14 +20,12 @@ def test_cluster_is_simulated_if_a_gateway_says_so() -> None:
 
 
 def test_partly_readable_message_can_be_marked_as_simulated() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "an_unknown_type", {}, simulated=True)
     assert is_simulated(driver)
 
 
 def test_gateway_marks_the_messages_of_a_simulation() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.text("node1", Envelopes("a", lambda: 0, is_simulated=True).wrap("pong", None).text(0).decode())
     assert is_simulated(driver)

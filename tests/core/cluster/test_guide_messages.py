@@ -215,8 +215,7 @@ def test_removed_peer_stays_removed_however_go_writes_an_empty_list(empty: dict[
 
 
 def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
-    driver = FoldDriver()
-    driver.live(GATEWAY)
+    driver = FoldDriver(GATEWAY)
     for _period in range(3):
         driver.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
         driver.wait(5)
@@ -240,8 +239,7 @@ def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
 
 
 def test_messages_before_the_first_status_are_drawn() -> None:
-    driver = FoldDriver()
-    driver.live(GATEWAY)
+    driver = FoldDriver(GATEWAY)
     for message_type in ("latency", "custom_metrics"):
         driver.frame(GATEWAY, message_type, EXAMPLES[message_type])
     assert {key.name for key in driver.series.keys()} == {"append_entries", "request_count"}  # noqa: SIM118 - no mapping

@@ -91,8 +91,7 @@ def test_term_of_an_isolated_candidate_is_not_the_term_of_the_cluster() -> None:
 
 @pytest.mark.parametrize("state", ["leader", "LEADER", "Leader"])
 def test_roles_are_case_insensitive(state: str) -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1", state)
     assert driver.state.health.leader == "node1"
 

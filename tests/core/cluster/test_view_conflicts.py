@@ -47,8 +47,7 @@ def test_candidate_with_the_leader_of_the_last_term_is_no_conflict() -> None:
 
 
 def test_statuses_without_a_term_are_no_conflict() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     for _beat in range(3):
         for node, peer in (("node1", "node2"), ("node2", "node1")):
             driver.frame(node, "status", {"node_id": node, "state": "Follower", "peers": [peer]})
@@ -57,8 +56,7 @@ def test_statuses_without_a_term_are_no_conflict() -> None:
 
 
 def test_delayed_term_is_no_conflict() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     real_three(driver)
     driver.wait(3)
     driver.real_status("node2", "Leader", 2)
@@ -108,8 +106,7 @@ def test_membership_mismatch_with_the_same_leader_and_term() -> None:
 
 
 def test_removed_member_with_an_old_member_list_is_no_conflict() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     real_three(driver)
     for _beat in range(3):
         driver.wait(5)
@@ -121,8 +118,7 @@ def test_removed_member_with_an_old_member_list_is_no_conflict() -> None:
 
 
 def test_removed_member_with_a_higher_term_is_no_conflict() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     real_three(driver, term=3)
     for beat in range(3):
         driver.wait(5)
@@ -134,8 +130,7 @@ def test_removed_member_with_a_higher_term_is_no_conflict() -> None:
 
 @pytest.mark.parametrize("dialect", ["real", "guide"])
 def test_restarted_node_can_have_a_lower_commit_index(dialect: str) -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     if dialect == "real":
         driver.real_status("node2", commit=867, uptime="1h0m0s")
         driver.wait(5)
@@ -160,8 +155,7 @@ def test_stopped_node_can_restart_with_a_lower_commit_index() -> None:
 
 
 def test_unobserved_restart_explains_a_lower_commit_index() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     driver.real_status("node2", commit=867, uptime="10s")
     driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(100)
@@ -180,8 +174,7 @@ def test_no_data_is_lost_if_the_last_status_of_a_new_leader_is_old() -> None:
 
 
 def test_commit_index_that_falls_without_a_restart_is_a_conflict() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     for uptime_s, commit in ((0, 867), (5, 41), (10, 41)):
         real_three(driver, but=("node2",), commit=867)
         driver.real_status("node2", commit=commit, uptime=f"1h0m{uptime_s}s")
@@ -190,8 +183,7 @@ def test_commit_index_that_falls_without_a_restart_is_a_conflict() -> None:
 
 
 def test_data_is_lost_if_all_members_stay_below_their_earlier_term() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     report(driver, term=7)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)

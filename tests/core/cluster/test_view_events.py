@@ -38,8 +38,7 @@ def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
 
 
 def test_role_change_is_inferred_without_a_term() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for state in ("Follower", "Candidate"):
         events = driver.frame("node1", "status", {"node_id": "node1", "state": state, "peers": ["node2"]})
     assert [event.body for event in events[1:]] == [StateChange("Follower", "Candidate", 0)]
@@ -57,8 +56,7 @@ def test_snapshot_is_inferred_from_a_status() -> None:
 
 
 def test_isolated_old_leader_does_not_affect_the_interval_of_the_election() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.wait(1)
     driver.real_status("node2", term=3)

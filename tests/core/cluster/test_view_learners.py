@@ -23,8 +23,7 @@ def beat(driver: FoldDriver, *, lost: tuple[str, ...] = (), learner: str = "Lear
 
 def with_learner() -> FoldDriver:
     """Return a healthy cluster of three voters, and node4 as a learner."""
-    driver = FoldDriver()
-    driver.live(*ALL)
+    driver = FoldDriver(*ALL)
     beat(driver)
     driver.wait(5)
     beat(driver)
@@ -52,8 +51,7 @@ def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
 
 
 def test_learner_without_status_cannot_be_the_leader_that_no_node_names() -> None:
-    driver = FoldDriver()
-    driver.live(*ALL)
+    driver = FoldDriver(*ALL)
     for node, role in zip(ALL, ("Leader", "Follower", "Follower", "Learner"), strict=True):
         driver.real_status(node, role, members=ALL)
     driver.phase("node4", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -93,7 +91,6 @@ def test_running_learner_does_not_replace_a_lost_voter() -> None:
 
 
 def test_cluster_of_which_only_a_learner_is_known_has_unknown_health() -> None:
-    driver = FoldDriver()
-    driver.live("node4")
+    driver = FoldDriver("node4")
     driver.status("node4", "Learner", leader=None, members=("node4",))
     assert viewed(driver).health.level is Health.UNKNOWN

@@ -9,20 +9,13 @@ from tests.core.cluster.reporting import viewed
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, latency, peer, three_live, types
 
 
-def one_live(observer: str) -> FoldDriver:
-    driver = FoldDriver()
-    driver.live(observer)
-    return driver
-
-
 def lead(driver: FoldDriver, **of_node3: Any) -> None:
     """Receive a status of the leader node1, at commit index 100, with these values for node3."""
     driver.real_status("node1", "Leader", peers=[{"id": "node3", "address": "node3:7000", **of_node3}])
 
 
 def test_uptime_comes_from_the_last_status() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for seconds in (10, 15, 20):
         driver.real_status("node1", uptime=f"{seconds}s")
         assert viewed(driver).nodes["node1"].uptime_ns == seconds * NS
@@ -66,7 +59,7 @@ def test_lag_needs_statuses_of_the_same_period() -> None:
 
 
 def test_lag_is_kept_until_the_next_report() -> None:
-    driver = one_live("node1")
+    driver = FoldDriver("node1")
     lead(driver, match_index=90)
     reported_ns = driver.now_ns
     driver.wait(5)
@@ -85,8 +78,7 @@ def test_node_has_its_uptime_history() -> None:
 
 
 def test_go_gateway_status_has_the_latest_snapshot() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     taken = {"latest_snapshot_index": 90, "latest_snapshot_term": 5, "latest_snapshot_size": 7}
     driver.real_status("node1", "Leader", 6, snapshot={"has_snapshot": True, **taken})
     reported = viewed(driver).nodes["node1"].snapshot
@@ -95,8 +87,7 @@ def test_go_gateway_status_has_the_latest_snapshot() -> None:
 
 
 def test_gateway_restart_discards_old_measurements() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1", "Leader", commit=9_000)
     driver.frame("node1", "snapshot", {"index": 8_303, "term": 1, "size_bytes": 1, "duration_ms": 1}, boot="a")
     driver.frame("node1", "uptime", {"current_uptime": "1h0m0s"}, boot="a")
@@ -160,8 +151,7 @@ def test_documented_metrics_are_merged() -> None:
 
 
 def test_another_node_at_the_same_address_inherits_nothing() -> None:
-    driver = FoldDriver()
-    driver.live("gateway:1")
+    driver = FoldDriver("gateway:1")
     driver.status("gateway:1", "Leader", node="node1")
     driver.frame("gateway:1", "uptime", {"current_uptime": "5h0m0s"})
     driver.frame("gateway:1", "snapshot", {"index": 90})
@@ -185,8 +175,7 @@ def test_another_node_at_the_same_address_inherits_nothing() -> None:
 
 
 def test_first_state_change_without_a_term_has_none() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
     assert driver.observer("node1").report.has_role(Role.CANDIDATE)
     assert driver.observer("node1").report.term is None

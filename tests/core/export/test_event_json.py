@@ -1,7 +1,6 @@
 """Events as JSON: the documented keys for any protocol, and no received value is lost."""
 
 import json
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -30,38 +29,9 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.topics import Topic
-
-EventsOf = Callable[..., list[Event]]
-
-STAMP = "2024-01-15T10:30:00Z"
-DOCUMENTED: list[tuple[str, dict[str, Any]]] = [
-    (
-        "status",
-        {
-            "node_id": "node1",
-            "state": "Leader",
-            "term": 5,
-            "commit_index": 1000,
-            "last_applied": 1000,
-            "leader": "node1",
-            "peers": ["node2", "node3"],
-        },
-    ),
-    ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": 6}),
-    ("peer_change", {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"}),
-    (
-        "latency",
-        {
-            "aggregated": {
-                "append_entries": {"count": 1000, "avg_value_ms": 2.5, "min_value_ms": 1.0, "max_value_ms": 10.0}
-            }
-        },
-    ),
-    ("uptime", {"current_uptime": "24h30m0s", "total_sessions": 5, "total_uptime": "120h15m30s"}),
-    ("snapshot", {"index": 1000, "term": 5, "size_bytes": 1048576, "duration_ms": 150}),
-    ("custom_metrics", {"request_count": {"type": "counter", "help": "Total number of requests", "value": 1500}}),
-    ("error", {"error": "Failed to retrieve cluster status"}),
-]
+from tests.support.captured_frames import captured_frames
+from tests.support.guide_server import EXAMPLES, TIMESTAMP
+from tests.support.journals import events_from
 
 
 def record_of(events: list[Event], event_type: str) -> dict[str, Any]:
@@ -69,11 +39,11 @@ def record_of(events: list[Event], event_type: str) -> dict[str, Any]:
     return event_record(event)
 
 
-@pytest.mark.parametrize(("event_type", "data"), DOCUMENTED, ids=[name for name, _ in DOCUMENTED])
-def test_documented_messages_keep_their_data(events_of: EventsOf, event_type: str, data: dict[str, Any]) -> None:
-    record = record_of(events_of({"type": event_type, "timestamp": STAMP, "data": data}), event_type)
+@pytest.mark.parametrize(("event_type", "data"), EXAMPLES.items(), ids=list(EXAMPLES))
+def test_documented_messages_keep_their_data(event_type: str, data: dict[str, Any]) -> None:
+    record = record_of(events_from({"type": event_type, "timestamp": TIMESTAMP, "data": data}), event_type)
     assert record["data"] == data
-    assert record["timestamp"] == STAMP
+    assert record["timestamp"] == TIMESTAMP
     assert record["received_at"] == "2024-01-15T10:30:00.123456789Z"
     assert record["reported_by"] == "gw:8080"
     assert record["summary"]
@@ -91,17 +61,17 @@ def test_documented_messages_keep_their_data(events_of: EventsOf, event_type: st
     assert "derived" not in record
 
 
-def test_undocumented_keys_are_in_extra(events_of: EventsOf) -> None:
+def test_undocumented_keys_are_in_extra() -> None:
     stats = {"count": 3, "avg_value_ms": 1.5, "min_value_ms": 1.0, "max_value_ms": 2.0}
     frame = {
         "type": "latency",
-        "timestamp": STAMP,
+        "timestamp": TIMESTAMP,
         "boot": "b1",
         "seq": 9,
         "prev": 8,
         "data": {"aggregated": {"append_entries": {**stats, "p99_value_ms": 1.9}}, "peers": {}},
     }
-    record = record_of(events_of(frame), "latency")
+    record = record_of(events_from(frame), "latency")
     assert record["data"] == {"aggregated": {"append_entries": stats}}
     assert record["extra"] == {
         "aggregated": {"append_entries": {"p99_value_ms": 1.9}},
@@ -112,18 +82,17 @@ def test_undocumented_keys_are_in_extra(events_of: EventsOf) -> None:
     }
 
 
-def test_metric_named_like_an_envelope_key_is_kept_apart(events_of: EventsOf) -> None:
+def test_metric_named_like_an_envelope_key_is_kept_apart() -> None:
     metric = {"type": "gauge", "help": "", "value": 1}
     frame = {"type": "custom_metrics", "seq": 4, "data": {"seq": {**metric, "unit": "s"}}}
-    record = record_of(events_of(frame), "custom_metrics")
+    record = record_of(events_from(frame), "custom_metrics")
     assert record["data"] == {"seq": metric}
     assert record["extra"] == {"metrics": {"seq": {"unit": "s"}}, "seq": 4}
 
 
-def test_status_of_a_go_gateway_has_documented_keys_and_extra(events_of: EventsOf, captures: Path) -> None:
-    lines = [json.loads(line) for line in (captures / "steady_leader_60s_query.jsonl").read_text("utf-8").splitlines()]
-    frames = [line["raw"] for line in lines if line["dir"] == "recv" and line["opcode"] == "text"]
-    record = record_of(events_of(frames[0]), "status")
+def test_status_of_a_go_gateway_has_documented_keys_and_extra(captures: Path) -> None:
+    frames = captured_frames(captures, "steady_leader_60s_query.jsonl")
+    record = record_of(events_from(frames[0]), "status")
     assert record["data"] == {
         "node_id": "node-3",
         "state": "Leader",
@@ -140,24 +109,15 @@ def test_status_of_a_go_gateway_has_documented_keys_and_extra(events_of: EventsO
     assert record["timestamp"] == "2026-11-23T08:20:50.30700922Z"
 
 
-def test_unknown_leader_is_null(events_of: EventsOf, captures: Path) -> None:
-    lines = [
-        json.loads(line) for line in (captures / "steady_follower_60s_header.jsonl").read_text("utf-8").splitlines()
-    ]
-    frame = next(line["raw"] for line in lines if line["dir"] == "recv" and line["opcode"] == "text")
-    assert record_of(events_of(frame), "status")["data"]["leader"] is None
+def test_unknown_leader_is_null(captures: Path) -> None:
+    frame = captured_frames(captures, "steady_follower_60s_header.jsonl")[0]
+    assert record_of(events_from(frame), "status")["data"]["leader"] is None
 
 
-def test_every_captured_value_is_in_the_record(events_of: EventsOf, captures: Path) -> None:
-    texts = [
-        json.loads(line).get("raw") or ""
-        for name in sorted(captures.glob("*.jsonl"))
-        for line in name.read_text("utf-8").splitlines()
-        if json.loads(line)["dir"] == "recv"
-    ]
-    frames = [text for text in texts if text.startswith("{")]
+def test_every_captured_value_is_in_the_record(captures: Path) -> None:
+    frames = [text for text in captured_frames(captures) if text.startswith("{")]
     assert len(frames) > 50
-    for event in events_of(*frames):
+    for event in events_from(*frames):
         if event.is_derived:
             continue
         record = event_record(event)
@@ -174,8 +134,8 @@ def leaves(value: Any) -> set[Any]:
     return {value}
 
 
-def test_missing_values_are_null(events_of: EventsOf) -> None:
-    record = record_of(events_of({"type": "status", "data": {"node_id": "n1"}}), "status")
+def test_missing_values_are_null() -> None:
+    record = record_of(events_from({"type": "status", "data": {"node_id": "n1"}}), "status")
     assert record["data"] == {
         "node_id": "n1",
         "state": None,
@@ -186,49 +146,49 @@ def test_missing_values_are_null(events_of: EventsOf) -> None:
         "peers": None,
     }
     forced = {"type": "state_change", "data": {"old_state": "", "new_state": "Leader", "term": 0}}
-    assert record_of(events_of(forced), "state_change")["data"] == {
+    assert record_of(events_from(forced), "state_change")["data"] == {
         "old_state": None,
         "new_state": "Leader",
         "term": None,
     }
 
 
-def test_timestamp_is_never_by_our_clock(events_of: EventsOf) -> None:
-    record = record_of(events_of({"type": "pong"}), "pong")
+def test_timestamp_is_never_by_our_clock() -> None:
+    record = record_of(events_from({"type": "pong"}), "pong")
     assert record["timestamp"] is None
     assert record["data"] is None
 
 
-def test_unknown_type_keeps_its_name_and_data(events_of: EventsOf) -> None:
-    record = record_of(events_of({"type": "shard_moved", "data": {"shard": 7}, "extra": 1}), "shard_moved")
+def test_unknown_type_keeps_its_name_and_data() -> None:
+    record = record_of(events_from({"type": "shard_moved", "data": {"shard": 7}, "extra": 1}), "shard_moved")
     assert record["data"] == {"shard": 7}
     assert record["extra"] == {"extra": 1}
 
 
 @pytest.mark.parametrize("text", ["", "not json", "[" * 100_000, '{"type":5}', '{"type":"status","data":{"term":"x"}}'])
-def test_malformed_message_has_its_text_and_a_reason(events_of: EventsOf, text: str) -> None:
-    record = record_of(events_of(text), "malformed")
+def test_malformed_message_has_its_text_and_a_reason(text: str) -> None:
+    record = record_of(events_from(text), "malformed")
     assert record["data"]["raw"] == text
     assert record["data"]["reason"]
 
 
-def test_node_is_a_key_of_every_record(events_of: EventsOf) -> None:
+def test_node_is_a_key_of_every_record() -> None:
     status = {"type": "status", "data": {"node_id": "n1", "state": "Follower"}}
     change = {"type": "state_change", "data": {"old_state": "Follower", "new_state": "Leader", "term": 2}}
     snapshot = {"type": "snapshot", "data": {"index": 7, "term": 2, "size_bytes": 1, "duration_ms": 1}}
-    events = events_of(status, change, snapshot)
+    events = events_from(status, change, snapshot)
     assert record_of(events, "state_change")["data"]["node_id"] == "n1"
     assert "extra" not in record_of(events, "state_change")
     assert record_of(events, "snapshot")["node"] == "n1"
     assert "extra" not in record_of(events, "status")
 
 
-def test_inferred_event_has_its_evidence(events_of: EventsOf) -> None:
+def test_inferred_event_has_its_evidence() -> None:
     statuses = [
         {"type": "status", "data": {"node_id": "n1", "state": state, "term": term, "leader": leader, "peers": []}}
         for state, term, leader in (("Follower", 1, "n2"), ("Leader", 2, "n1"))
     ]
-    records = [event_record(event) for event in events_of(*statuses) if event.type == "term_change"]
+    records = [event_record(event) for event in events_from(*statuses) if event.type == "term_change"]
     record = records[-1]
     assert record["data"] == {"old_term": 1, "new_term": 2}
     assert record["derived"] is True

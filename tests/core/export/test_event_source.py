@@ -1,7 +1,6 @@
 """Event sources: events of a journal and of memory, filtered, counted and in order."""
 
 import random
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -26,7 +25,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
-from tests.support.journals import NS, OBSERVER, START_NS, frame, in_memory, scenario, write_journal
+from tests.support.journals import NS, OBSERVER, START_NS, events_from, frame, in_memory, scenario, write_journal
 
 TWO_RUNS_NS = START_NS + 100 * NS
 
@@ -62,9 +61,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, list[Event
     return path, write_journal(path, first, second), [*first, *second]
 
 
-def test_all_events_are_read_with_their_evidence(
-    recorded: tuple[Path, list[Event], list[Observation]],
-) -> None:
+def test_all_events_are_read_with_their_evidence(recorded: tuple[Path, list[Event], list[Observation]]) -> None:
     path, events, seen = recorded
     assert len(events) > BATCH // 2
     assert any(event.evidence for event in events)
@@ -94,15 +91,12 @@ def test_filter_selects_the_observations_behind_the_events(
     ]
 
 
-def test_unsaved_events_follow_without_duplicates(
-    events_of: Callable[..., list[Event]],
-    recorded: tuple[Path, list[Event], list[Observation]],
-) -> None:
+def test_unsaved_events_follow_without_duplicates(recorded: tuple[Path, list[Event], list[Observation]]) -> None:
     path, events, _seen = recorded
     with EventSource(path).open(Query()) as read:
         assert read.reader is not None
         end = read.reader.end_event()
-    (unsaved,) = events_of({"type": "error", "data": {"error": "x"}})
+    (unsaved,) = events_from({"type": "error", "data": {"error": "x"}})
     source = EventSource(path, in_memory([events[-1], replace(unsaved, at_ns=2 * TWO_RUNS_NS)], end - 1))
     assert [event.type for event in events_in(source)] == [*(event.type for event in events), "error"]
     assert observations_in(source) == [*observations_in(EventSource(path)), unsaved.observation]
@@ -113,18 +107,18 @@ def make_monitor() -> Monitor:
     return Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1))
 
 
-def test_source_without_a_recording_has_the_events_in_memory(events_of: Callable[..., list[Event]]) -> None:
+def test_source_without_a_recording_has_the_events_in_memory() -> None:
     monitor = make_monitor()
-    monitor.log.extend(events_of({"type": "error", "data": {"error": "x"}}))
+    monitor.log.extend(events_from({"type": "error", "data": {"error": "x"}}))
     source = source_of(monitor)
     assert source.path is None
     assert [event.type for event in events_in(source)] == ["error"]
 
 
-def test_dropped_events_are_counted(events_of: Callable[..., list[Event]]) -> None:
+def test_dropped_events_are_counted() -> None:
     monitor = make_monitor()
     log = monitor.log
-    (event,) = events_of({"type": "error", "data": {"error": "x"}})
+    (event,) = events_from({"type": "error", "data": {"error": "x"}})
     log.extend([event] * (log.capacity + 1_000))
     source = source_of(monitor)
     assert source.dropped > 1_000
@@ -140,9 +134,7 @@ def test_metadata_contain_no_secrets() -> None:
     assert "hunter" not in repr(meta) + repr(record)
 
 
-async def test_source_of_a_replay_is_the_whole_recording(
-    recorded: tuple[Path, list[Event], list[Observation]],
-) -> None:
+async def test_source_of_a_replay_is_the_whole_recording(recorded: tuple[Path, list[Event], list[Observation]]) -> None:
     path, events, _seen = recorded
     replay = await open_replay(path, make_monitor().config, START_NS + 5 * NS)
     try:

@@ -22,10 +22,9 @@ from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError,
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from helios_desktop.core.timeline.row import Query
 from tests.support.files import names_in
-from tests.support.journals import NS, START_NS, frame, in_memory, write_journal
+from tests.support.journals import NS, START_NS, events_from, frame, in_memory, write_journal
 from tests.support.systems import posix_files
 
-EventsOf = Callable[..., list[Event]]
 NO_START = EventFilter(hidden_types=frozenset({"start"}))
 EXPORTED_NS = 1_705_314_700_000_000_000
 
@@ -46,8 +45,8 @@ def write(
 
 
 @pytest.fixture
-def many(events_of: EventsOf) -> list[Event]:
-    return events_of(*({"type": "error", "data": {"error": f"number {number}"}} for number in range(3 * BATCH)))
+def many() -> list[Event]:
+    return events_from(*({"type": "error", "data": {"error": f"number {number}"}} for number in range(3 * BATCH)))
 
 
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:

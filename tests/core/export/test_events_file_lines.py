@@ -3,7 +3,6 @@
 import csv
 import io
 import json
-from collections.abc import Callable
 from datetime import UTC
 from zoneinfo import ZoneInfo
 
@@ -20,8 +19,7 @@ from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.row import event_row
-
-EventsOf = Callable[..., list[Event]]
+from tests.support.journals import events_from
 
 
 def row_of(line: str) -> dict[str, str]:
@@ -29,9 +27,9 @@ def row_of(line: str) -> dict[str, str]:
     return dict(zip(CSV_COLUMNS, row, strict=True))
 
 
-def test_log_line_is_that_of_the_go_logger_with_a_summary(events_of: EventsOf) -> None:
+def test_log_line_is_that_of_the_go_logger_with_a_summary() -> None:
     frame = {"type": "error", "timestamp": "2024-01-15T10:30:00Z", "data": {"error": "a<b & c>d\u2028"}}
-    (event,) = events_of(frame)
+    (event,) = events_from(frame)
     assert log_line(event_row(0, event), event, UTC) == (
         '2024/01/15 10:30:00 {"data":{"error":"a\\u003cb \\u0026 c\\u003ed\\u2028"},'
         '"summary":"gw:8080 reported an error: a\\u003cb \\u0026 c\\u003ed",'
@@ -39,8 +37,8 @@ def test_log_line_is_that_of_the_go_logger_with_a_summary(events_of: EventsOf) -
     )
 
 
-def test_log_writes_integers_as_go_does(events_of: EventsOf) -> None:
-    (event,) = events_of({"type": "pong"})
+def test_log_writes_integers_as_go_does() -> None:
+    (event,) = events_from({"type": "pong"})
     text = '{"type":"x","data":{"a":1.0,"b":-2.50,"c":1e3,"d":18446744073709551615,"e":1e300}}'
     event = msgspec.structs.replace(event, observation=Observation("o", 1, 5, Kind.FRAME, text))
     line = log_line(event_row(0, event), event, UTC)
@@ -97,14 +95,14 @@ def test_csv_preserves_any_text(text: str) -> None:
     assert json.loads(row["data"]) == {"error": text}
 
 
-def test_csv_has_a_header_and_crlf_line_endings(events_of: EventsOf) -> None:
+def test_csv_has_a_header_and_crlf_line_endings() -> None:
     assert csv_header() == ",".join(CSV_COLUMNS) + "\r\n"
-    (event,) = events_of({"type": "pong"})
+    (event,) = events_from({"type": "pong"})
     assert csv_line(event_row(0, event), event, UTC).endswith("\r\n")
 
 
-def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
-    (event,) = events_of({"type": "error", "data": {"error": "two\nlines → here"}})
+def test_json_line_has_no_line_break() -> None:
+    (event,) = events_from({"type": "error", "data": {"error": "two\nlines → here"}})
     line = json_line(row_record(event_row(0, event), event))
     assert line.endswith("\n")
     assert line.count("\n") == 1

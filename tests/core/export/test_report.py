@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import role_spans
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
@@ -27,7 +28,7 @@ from tests.support.etcd.captures import observations as etcd_observations
 from tests.support.etcd.polled import without_metrics
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
 from tests.support.polled_cluster import PolledCluster
-from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences, write_note
+from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences
 from tests.support.timelines import rows_of
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
@@ -222,8 +223,7 @@ def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | N
 
 @pytest.mark.slow
 def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     play_seconds(driver, 60)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
@@ -294,9 +294,9 @@ def test_notes_are_listed(tmp_path: Path) -> None:
     driver = three_live()
     play_seconds(driver, 30)
     path, start_ns = record(tmp_path / "notes.helios", driver.observations), START_S * NS
-    write_note(path, Note(1, start_ns + 5 * NS, None, None, "why <now>?\nunclear", start_ns))
-    write_note(path, Note(2, start_ns + 2 * NS, start_ns + 9 * NS, None, "", start_ns))
-    write_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
+    add_note(path, Note(1, start_ns + 5 * NS, None, None, "why <now>?\nunclear", start_ns))
+    add_note(path, Note(2, start_ns + 2 * NS, start_ns + 9 * NS, None, "", start_ns))
+    add_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
     notes = section(report(path), "Notes")
     assert [note.text for note in notes.all("li")] == [
         "08:00:02.0Bookmark until 08:00:09.0",

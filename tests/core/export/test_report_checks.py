@@ -70,7 +70,6 @@ def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> Non
     assert "There is no log of cp2 and cp3." in section(page, "About the logs").text
 
 
-@pytest.mark.slow
 def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tmp_path: Path) -> None:
     def without_fields(observation: Observation) -> Observation:
         if '"values":' not in observation.text:

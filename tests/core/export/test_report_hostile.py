@@ -10,10 +10,11 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from helios_desktop.core.export.report import visible
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import Note
 from tests.support.examples import examples
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver
-from tests.support.reports import Element, record, report, write_note
+from tests.support.reports import Element, record, report
 
 MARKUP = (
     "<script>alert(1)</script>",
@@ -37,8 +38,7 @@ _CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u2
 def reported(text: str) -> tuple[Element, str]:
     """Return the report of a cluster that has `text` in every field, and the source of the page."""
     with tempfile.TemporaryDirectory() as folder:
-        driver = FoldDriver()
-        driver.live(text, *THREE)
+        driver = FoldDriver(text, *THREE)
         driver.beat()
         for leader, term in (("node1", 1), (text, 2)):
             driver.status(text, "Leader", term, 100, leader, (text, *THREE), node=text)
@@ -51,7 +51,7 @@ def reported(text: str) -> tuple[Element, str]:
             driver.wait(20)
         about = {"cluster": text, "environment": text, "sources": text}
         path = record(Path(folder) / "hostile.helios", driver.observations, about=about)
-        write_note(path, Note(1, START_S * NS, None, None, text, START_S * NS))
+        add_note(path, Note(1, START_S * NS, None, None, text, START_S * NS))
         return report(path), path.with_suffix(".html").read_text(encoding="utf-8")
 
 

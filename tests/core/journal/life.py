@@ -85,21 +85,21 @@ def life(seed: int, count: int, begin_ns: int = BEGIN_NS) -> Iterator[Observatio
                 yield Observation(member, epochs[member], at_ns, Kind.FRAME, text)
 
 
-def record(path: Path, *lives: Sequence[Observation], states_every: int = 40, about: Mapping[str, str] = ABOUT) -> None:
+def record(path: Path, *lives: Sequence[Observation], about: Mapping[str, str] = ABOUT) -> None:
     """Record each sequence as a run, as a monitor and its recorder do."""
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
         for observations in lives:
-            append(writer, observations, states_every)
+            append(writer, observations)
         writer.describe(about)
 
 
-def append(writer: Writer, observations: Sequence[Observation], states_every: int) -> None:
+def append(writer: Writer, observations: Sequence[Observation]) -> None:
     """Append one run."""
     began_ns = observations[0].received_ns - 1
     first_event = max(began_ns // 1_000, writer.last_event + 1)
     writer.begin_run(began_ns, first_event, "1.2.3", FOLD_VERSION)
-    refold = RunWriter(writer, blank_projection(began_ns, first_event), lambda _count: None, states_every)
+    refold = RunWriter(writer, blank_projection(began_ns, first_event), lambda _count: None, 40)
     refold.add(observations)
     refold.finish()
     writer.end_run(observations[-1].received_ns)

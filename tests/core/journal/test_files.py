@@ -20,17 +20,20 @@ from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.system.root import is_root
-from tests.core.journal.stream import ObservationStream
+from tests.core.journal.stream import START_NS, ObservationStream
 from tests.support.systems import posix_files
 
 
-def write(path: Path, frames: int = 50) -> None:
+def write_run(connection: sqlite3.Connection, frames: int) -> None:
+    writer = Writer(connection)
+    writer.begin_run(START_NS, 1, "test", 1)
+    writer.write(ObservationStream().frames(frames))
+
+
+def write(path: Path) -> None:
     """Write a recording of a few rows."""
     with closing(open_recording(path)) as connection:
-        stream = ObservationStream()
-        writer = Writer(connection)
-        writer.begin_run(stream.started_ns, 1, "test", 1)
-        writer.write(stream.frames(frames))
+        write_run(connection, 50)
 
 
 def foreign_text(path: Path) -> None:
@@ -155,9 +158,7 @@ def test_recording_and_active_journal_can_be_opened(tmp_path: Path) -> None:
     write(tmp_path / "some.helios")
     check_recording(tmp_path / "some.helios")
     with closing(open_journal(tmp_path / "some.journal")) as connection:
-        writer = Writer(connection)
-        writer.begin_run(1, 1, "test", 1)
-        writer.write(ObservationStream().frames(3))
+        write_run(connection, 3)
         with open_reader(tmp_path / "some.journal") as reader:
             assert reader.extent().observations == 3
 
@@ -195,9 +196,7 @@ def kill_while_writing(path: Path) -> None:
     """Leave the files of a killed recorder: nearly everything is in the log."""
     living = path.with_name("living.journal")
     with closing(open_journal(living)) as connection:
-        writer = Writer(connection)
-        writer.begin_run(1, 1, "test", 1)
-        writer.write(ObservationStream().frames(3))
+        write_run(connection, 3)
         for ending in ("", "-wal"):
             shutil.copy(f"{living}{ending}", f"{path}{ending}")
     living.unlink()
@@ -273,9 +272,7 @@ def test_error_names_the_missing_log_of_a_killed_recorder(tmp_path: Path) -> Non
 def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     with closing(open_journal(path)) as connection:
-        writer = Writer(connection)
-        writer.begin_run(1, 1, "test", 1)
-        writer.write(ObservationStream().frames(3))
+        write_run(connection, 3)
     Path(f"{path}-shm").symlink_to("nowhere")
     with open_reader(path) as reader:
         assert reader.extent().observations == 3

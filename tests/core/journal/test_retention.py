@@ -230,8 +230,7 @@ def test_changed_limits_apply_to_the_next_step(journal: JournalWithLimits) -> No
     retention = Retention(journal.path, lambda: limits, lambda _: 100 * GIB, lambda: journal.now_ns)
     assert not retention.step(journal.connection)
     limits = RetentionLimits(age_s=2.5 * SEGMENT_S)
-    while retention.step(journal.connection):
-        pass
+    run(retention, journal.connection)
     assert journal.seqs() == segments(2, 3, 4)
 
 
@@ -263,8 +262,7 @@ def test_corrected_clock_deletes_nothing(journal: JournalWithLimits) -> None:
 def test_segment_with_a_time_in_the_future_is_deleted_with_the_next_one(journal: JournalWithLimits) -> None:
     journal.restart(START_NS + 10 * 365 * DAY_NS)
     journal.write_segments(1)
-    journal.stream = ObservationStream(journal.stream.next_event, START_NS)
-    journal.writer.begin_run(START_NS, journal.stream.next_event, "test", 1)
+    journal.restart(START_NS)
     journal.write_segments(3)
     journal.record_for(3_600)
     journal.retain(RetentionLimits(age_s=3_600 + 2.5 * SEGMENT_S))
@@ -361,24 +359,20 @@ def test_runs_and_gaps_are_deleted_with_their_last_observation(journal: JournalW
     journal.write_segments(1)
     journal.writer.write([RecordingGap(journal.stream.now_ns, journal.stream.now_ns + NS, "disk full", 3)])
     journal.writer.write(journal.stream.frames(5))  # killed: no checkpoint at its end
-    later = ObservationStream(journal.writer.last_event + 1, journal.stream.now_ns + 1_000 * NS)
-    journal.writer.begin_run(later.started_ns, later.next_event, "test", 1)
-    journal.stream = later
+    journal.restart(journal.stream.now_ns + 1_000 * NS)
     journal.record_for(3_600)
     with JournalReader(journal.path) as reader:
         assert (len(reader.runs()), len(reader.gaps())) == (2, 1)
     journal.retain(RetentionLimits(age_s=4_100.0))  # the age counts from the last observation
     with JournalReader(journal.path) as reader:
-        assert [run.started_ns for run in reader.runs()] == [later.started_ns]
+        assert [run.started_ns for run in reader.runs()] == [journal.stream.started_ns]
         assert reader.gaps() == []
         assert reader.extent().observations == SEGMENT
 
 
 def test_last_checkpoint_is_deleted_with_its_run(journal: JournalWithLimits) -> None:
     journal.write_segments(2)
-    later = ObservationStream(journal.writer.last_event + 1, journal.stream.now_ns + 1_000 * NS)
-    journal.writer.begin_run(later.started_ns, later.next_event, "test", 1)
-    journal.stream = later
+    journal.restart(journal.stream.now_ns + 1_000 * NS)
     journal.record_for(3_600)
     journal.retain(RetentionLimits(age_s=4_100.0))
     assert journal.connection.execute("SELECT seq FROM checkpoint").fetchall() == [(3 * SEGMENT,)]

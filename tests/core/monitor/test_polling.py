@@ -26,8 +26,7 @@ POLLED = frozenset({Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
 
 
 def opened() -> FoldDriver:
-    driver = FoldDriver()
-    driver.live(GATEWAY)
+    driver = FoldDriver(GATEWAY)
     driver.frame(GATEWAY, "pong", None)
     return driver
 
@@ -106,8 +105,7 @@ def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
 
 
 def test_status_is_polled_once_after_the_leader_changed() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     for node in ("node1", "node2"):
         driver.real_status(node, "Leader" if node == "node1" else "Follower")
         driver.wait(1)

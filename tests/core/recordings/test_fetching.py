@@ -122,7 +122,6 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
         check_whole(connection)
 
 
-@pytest.mark.slow
 async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
     hour_ns = 5 * NS
     restarted = next(

@@ -12,25 +12,20 @@ from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.overview import Missing, MissingPeriod, OverviewReader
+from helios_desktop.core.recordings.overview import Missing, MissingPeriod, OverviewReader, RecordingOverview
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.core.journal.stream import APART_NS, ObservationStream
-from tests.support.fakes import NS, START_S
-from tests.support.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on, journal
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on
 
 
-@pytest.fixture
-async def path(tmp_path: Path) -> Path:
-    """Create a journal of two runs, with an election in the second one."""
-    fake = await journal(tmp_path / "a.journal")
-    await fake.monitor.close_recording()
-    return tmp_path / "a.journal"
+def overview_of(path: Path, view: tuple[int, int] | None = None) -> RecordingOverview:
+    with closing(OverviewReader(path)) as overview_reader:
+        return overview_reader.read(view)
 
 
 async def test_overview_shows_leaders_and_leaderless_periods_of_all_runs(path: Path) -> None:
-    overview_reader = OverviewReader(path)
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(path)
     assert [(lead.leader, lead.term) for lead in survey.leads] == [
         ("node1", 4),
         ("node1", 4),
@@ -42,9 +37,7 @@ async def test_overview_shows_leaders_and_leaderless_periods_of_all_runs(path: P
 
 
 async def test_overview_marks_the_time_between_two_runs_as_missing(path: Path) -> None:
-    overview_reader = OverviewReader(path)
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(path)
     begin_ns, end_ns = ((START_S + FIRST_RUN_S) * NS, (START_S + FIRST_RUN_S + BETWEEN_S) * NS)
     assert [blind for blind in survey.missing_periods if blind.why is Missing.NOT_RUNNING] == [
         MissingPeriod(begin_ns, end_ns, Missing.NOT_RUNNING)
@@ -67,9 +60,7 @@ async def test_overview_shows_gaps_and_periods_without_data(tmp_path: Path) -> N
     connection = open_journal(path)
     Writer(connection).write([RecordingGap(lost_ns - 9 * NS, lost_ns - 8 * NS, "disk full", 3)])
     connection.close()
-    overview_reader = OverviewReader(path)
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(path)
     unrecorded, blind_spans = survey.missing_periods
     assert unrecorded == MissingPeriod(lost_ns - 9 * NS, lost_ns - 8 * NS, Missing.NOT_RECORDED, "disk full")
     assert (blind_spans.why, blind_spans.until_ns) == (Missing.NO_DATA, lost_ns + 40 * NS)
@@ -81,9 +72,7 @@ async def test_each_event_and_critical_event_is_counted_once(path: Path) -> None
     with JournalReader(path) as reader:
         numbers = latest_events(reader, EventFilter(), 10_000)
         rows = reader.rows(numbers).values()
-    overview_reader = OverviewReader(path)
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(path)
     problems = sorted(row.at_ns for row in rows if row.severity is Severity.CRITICAL)
     assert int(survey.density.counts.sum()) == len(numbers)
     assert int(survey.density.problems.sum()) == len(problems) > 0
@@ -94,10 +83,8 @@ async def test_each_event_and_critical_event_is_counted_once(path: Path) -> None
 
 
 async def test_only_the_visible_range_is_counted(path: Path) -> None:
-    overview_reader = OverviewReader(path)
     since_ns, until_ns = START_S * NS + 10 * NS, START_S * NS + 20 * NS
-    survey = overview_reader.read((since_ns, until_ns))
-    overview_reader.close()
+    survey = overview_of(path, (since_ns, until_ns))
     with JournalReader(path) as reader:
         chosen = EventFilter(since_ns=since_ns, until_ns=until_ns)
         assert int(survey.density.counts.sum()) == len(latest_events(reader, chosen, 10_000))
@@ -117,19 +104,15 @@ async def test_overview_of_a_growing_journal_is_updated(tmp_path: Path) -> None:
     go_on(second, 10)
     elect(second)
     await second.monitor.close_recording()
-    again, other = overview_reader.read(), OverviewReader(path)
-    fresh = other.read()
+    again, fresh = overview_reader.read(), overview_of(path)
     overview_reader.close()
-    other.close()
     assert (again.leads, again.missing_periods) == (fresh.leads, fresh.missing_periods)
     assert again.density.counts.tolist() == fresh.density.counts.tolist()
     assert again.problems.tolist() == fresh.problems.tolist()
 
 
-async def test_overview_uses_the_state_of_the_active_recorder(tmp_path: Path) -> None:
-    fake = await journal(tmp_path / "a.journal")
-    await fake.monitor.close_recording()
-    overview_reader = OverviewReader(tmp_path / "a.journal")
+async def test_overview_uses_the_state_of_the_active_recorder(path: Path, fake: FakeCluster) -> None:
+    overview_reader = OverviewReader(path)
     folded, from_state = overview_reader.read(), overview_reader.read(None, fake.monitor.state)
     overview_reader.close()
     assert from_state.leads == folded.leads
@@ -148,9 +131,7 @@ async def test_runs_are_read_in_parts_the_latest_first(path: Path, monkeypatch: 
 
 async def test_many_events_are_spread_over_their_chunks(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.overview.COUNTED_EVENTS", 10)
-    overview_reader = OverviewReader(path)
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(path)
     with JournalReader(path) as reader:
         count = len(latest_events(reader, EventFilter(), 10_000))
     assert survey.density.counts.max() < count / 10
@@ -168,22 +149,17 @@ async def test_older_leaders_are_read_from_earlier_states(tmp_path: Path, monkey
         leader = f"node{term % 3 + 1}"
         for node in ("node1", "node2", "node3"):
             fake.status(node, leader=leader, term=term)
-    fake.now_s += 1
-    fake.tick()
+    fake.wait(1)
     await fake.monitor.close_recording()
     assert len(fake.monitor.state.leaderships) == 4
-    overview_reader = OverviewReader(tmp_path / "a.journal")
-    survey = overview_reader.read()
-    overview_reader.close()
+    survey = overview_of(tmp_path / "a.journal")
     assert [lead.term for lead in survey.leads if lead.leader is not None] == list(range(4, 16))
 
 
 def test_overview_of_an_empty_file_is_an_error(tmp_path: Path) -> None:
     open_recording(tmp_path / "a.helios").close()
-    overview_reader = OverviewReader(tmp_path / "a.helios")
     with pytest.raises(EmptyError):
-        overview_reader.read()
-    overview_reader.close()
+        overview_of(tmp_path / "a.helios")
 
 
 def test_events_at_absurd_times_are_counted(tmp_path: Path) -> None:

@@ -21,14 +21,6 @@ BEGIN_S = END_S + BETWEEN_S
 
 
 @pytest.fixture
-async def fake(tmp_path: Path) -> FakeCluster:
-    """Return a cluster that was recorded in two runs."""
-    made = await journal(tmp_path / "a.journal")
-    await made.monitor.close_recording()
-    return made
-
-
-@pytest.fixture
 async def replay(tmp_path: Path, fake: FakeCluster) -> AsyncIterator[Replay]:
     """Yield its replay, from the beginning."""
     made = await open_replay(tmp_path / "a.journal", fake.monitor.config)

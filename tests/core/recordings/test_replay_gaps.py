@@ -11,8 +11,7 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
 from tests.support.fakes import NS, START_S, FakeCluster
-from tests.support.recordings import go_on
-from tests.support.waiting import until
+from tests.support.recordings import go_on, written
 
 BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
 
@@ -30,23 +29,18 @@ class JournalWithGaps:
         fake = FakeCluster(appender=self.appender)
         fake.go_live()
         go_on(fake, BEFORE_S)
-        await self.is_written(fake)
+        await written(fake)
         return fake
-
-    # Private attributes make the queue seem full without filling it.
-
-    async def is_written(self, fake: FakeCluster) -> None:
-        """Wait until everything is written."""
-        await until(lambda: self.appender.status.last_event == fake.monitor.log.end - 1)
 
     async def lose_some(self, fake: FakeCluster) -> None:
         """Continue while nothing can be recorded, and then while it can."""
+        # Private attributes make the queue seem full without filling it.
         inbox = self.appender._queue
         room, inbox._max_bytes = inbox._max_bytes, 0
         go_on(fake, LOST_S)
         inbox._max_bytes = room
         go_on(fake, AFTER_S)
-        await self.is_written(fake)
+        await written(fake)
 
 
 @pytest.fixture

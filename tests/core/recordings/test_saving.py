@@ -1,5 +1,6 @@
 """A saved range equals that part of its source, joined parts equal the whole, and states are the same at each time."""
 
+import shutil
 import sqlite3
 import tempfile
 from contextlib import closing
@@ -36,7 +37,7 @@ from tests.core.journal.life import (
     state_after,
 )
 from tests.support.examples import examples
-from tests.support.journal_checks import check_whole
+from tests.support.journal_checks import check_whole, damage_page_of
 
 FIRST_LIFE: Final = list(life(1, 200))
 SECOND_LIFE: Final = list(life(2, 150, FIRST_LIFE[-1].received_ns + 30 * NS))
@@ -230,7 +231,7 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
         def write_on(_done: float) -> None:
             # During the save: if it blocked the writer, this would fail with a busy error.
             if not written:
-                append(writer, SECOND_LIFE, 40)
+                append(writer, SECOND_LIFE)
                 written.append(1)
 
         save(path, tmp_path / "all.helios", CREATOR, progress=write_on)
@@ -331,11 +332,7 @@ def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Pat
 
 def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "whole.helios", CREATOR)
-    content = bytearray((tmp_path / "whole.helios").read_bytes())
-    with closing(sqlite3.connect(tmp_path / "whole.helios")) as connection:
-        root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'chunk'").fetchone()[0]
-    content[(root - 1) * 4_096 : root * 4_096] = bytes(4_096)
-    (tmp_path / "damaged.helios").write_bytes(content)
+    damage_page_of(Path(shutil.copy(tmp_path / "whole.helios", tmp_path / "damaged.helios")), "chunk", is_root=True)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
         with pytest.raises(RecordingError, match=r"[/\\]damaged\.helios is damaged"):
             concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATOR)

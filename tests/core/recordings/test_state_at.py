@@ -1,4 +1,4 @@
-"""The state at a time, with and without a checkpoint."""
+"""The state at a time, with and without a checkpoint, and the related events of an event in a recording."""
 
 from pathlib import Path
 
@@ -10,10 +10,20 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import RunInfo
-from helios_desktop.core.recordings.state_at import EmptyError, position_at, restore_checkpoint, state_at
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.state_at import (
+    EmptyError,
+    position_at,
+    read_related_events,
+    restore_checkpoint,
+    state_at,
+    state_then,
+)
 from tests.core.journal.life import without_pending
-from tests.support.recordings import begin, elect, go_on
+from tests.support.fakes import NS, START_S
+from tests.support.recordings import begin, elect, events_of, go_on
 
 
 @pytest.fixture
@@ -96,3 +106,31 @@ async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
     open_recording(tmp_path / "a.helios").close()
     with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
         position_at(reader, 0)
+
+
+async def test_loss_of_the_leader_is_related_to_the_election(path: Path) -> None:
+    (lost,), (elected,) = events_of(path, "leader_lost"), events_of(path, "leader_change")[-1:]
+    with JournalReader(path) as reader:
+        assert lost in [related.number for related in read_related_events(reader, elected) or ()]
+
+
+async def test_event_that_is_not_stored_has_unknown_related_events(path: Path) -> None:
+    with JournalReader(path) as reader:
+        first = latest_events(reader, EventFilter(), 10_000)[-1]
+        assert read_related_events(reader, first) is not None
+        assert read_related_events(reader, first - 1) is None
+
+
+async def test_state_at_a_time_contains_its_own_time(path: Path) -> None:
+    with JournalReader(path) as reader:
+        assert state_then(reader, 0).now_ns == START_S * NS
+        assert state_then(reader, (START_S + 10) * NS + 1).now_ns == (START_S + 10) * NS
+        # Nothing was recorded between the runs, so this is the last state of the first run.
+        assert state_then(reader, (START_S + 60) * NS).now_ns == (START_S + 30) * NS
+        assert state_then(reader, 2**62).health.leader == "node2"
+
+
+async def test_empty_recording_has_no_state(tmp_path: Path) -> None:
+    open_recording(tmp_path / "a.helios").close()
+    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
+        state_then(reader, 0)

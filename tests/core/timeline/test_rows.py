@@ -111,7 +111,6 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
 
 
 @pytest.mark.slow
-@pytest.mark.slow
 def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
     timeline = followed(list(observations_of(whole_history("learner"))))
     changes = [

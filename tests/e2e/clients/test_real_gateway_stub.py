@@ -8,14 +8,9 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.e2e.attacks.wire import UPGRADE
 from tests.tools.go_gateway.gateway import RealGateway
 
-UPGRADE = {
-    "Connection": "Upgrade",
-    "Upgrade": "websocket",
-    "Sec-WebSocket-Version": "13",
-    "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
-}
 UNKNOWN_TOKEN = "0" * 64
 
 

@@ -5,9 +5,7 @@ import contextlib
 import logging
 import sqlite3
 import stat
-import threading
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, nullcontext
 from pathlib import Path
@@ -37,51 +35,8 @@ from helios_gateway.accounts.accounts import (
     check_username,
     is_valid_password,
 )
+from tests.gateway.accounts.passwords import CHEAP, SECRET, WatchedPasswords
 from tests.support.systems import posix_files, removes_open_file
-
-CHEAP = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
-SECRET = "correct horse"
-
-
-class Counting(Passwords):
-    """Fast password hashing that records its calls and their threads."""
-
-    def __init__(self) -> None:
-        super().__init__(CHEAP)
-        self.checked: list[bool] = []
-        self.threads: set[int] = set()
-        self.is_asked = threading.Event()
-        self.may_go = threading.Event()
-        self.may_go.set()
-
-    def is_correct(self, password: str, hashed: str | None) -> bool:
-        """Also notes whether there was a hash to check against."""
-        self.threads.add(threading.get_ident())
-        self.is_asked.set()
-        assert self.may_go.wait(60)
-        self.checked.append(hashed is not None)
-        return super().is_correct(password, hashed)
-
-
-@pytest.fixture
-def passwords() -> Counting:
-    return Counting()
-
-
-@pytest.fixture
-def database(tmp_path: Path) -> Iterator[AccountDatabase]:
-    """What the command line writes to."""
-    database = AccountDatabase(tmp_path / "data" / "accounts.sqlite")
-    yield database
-    database.close()
-
-
-@pytest.fixture
-def file(database: AccountDatabase, passwords: Counting) -> Iterator[AccountFile]:
-    """The gateway's view of the account file."""
-    file = AccountFile(database.path, passwords)
-    yield file
-    file.close()
 
 
 def add(database: AccountDatabase, username: str = "ada", role: AccountRole = AccountRole.ADMIN) -> None:
@@ -142,7 +97,7 @@ async def test_password_of_a_stored_account_is_checked(database: AccountDatabase
 
 
 async def test_unknown_user_takes_as_long_as_a_wrong_password(
-    database: AccountDatabase, file: AccountFile, passwords: Counting
+    database: AccountDatabase, file: AccountFile, passwords: WatchedPasswords
 ) -> None:
     add(database)
     for name in ("eve", "", "a\ud800", "x" * 1000):
@@ -172,7 +127,7 @@ def test_hash_is_argon2id_with_owasp_parameters() -> None:
 
 
 async def test_too_long_password_is_not_hashed(
-    database: AccountDatabase, file: AccountFile, passwords: Counting
+    database: AccountDatabase, file: AccountFile, passwords: WatchedPasswords
 ) -> None:
     add(database)
     assert await file.verify("ada", "x" * (MAX_PASSWORD_BYTES + 1)) is LoginFailure.WRONG
@@ -223,7 +178,7 @@ async def test_outdated_hash_is_replaced_at_login(database: AccountDatabase, fil
 
 @pytest.mark.parametrize("is_seen", [True, False], ids=["seen while it is hashed", "seen afterwards"])
 async def test_account_disabled_during_login_cannot_log_in(
-    database: AccountDatabase, file: AccountFile, passwords: Counting, is_seen: bool
+    database: AccountDatabase, file: AccountFile, passwords: WatchedPasswords, is_seen: bool
 ) -> None:
     add(database)
     file.load()
@@ -262,7 +217,7 @@ def test_accounts_are_reloaded_only_after_a_change(database: AccountDatabase) ->
 
 
 async def test_two_passwords_are_hashed_concurrently(
-    database: AccountDatabase, file: AccountFile, passwords: Counting
+    database: AccountDatabase, file: AccountFile, passwords: WatchedPasswords
 ) -> None:
     add(database)
     passwords.may_go.clear()
@@ -424,7 +379,7 @@ async def test_damaged_account_file_does_not_enable_the_demo_accounts(
 
 @posix_files
 async def test_inaccessible_account_path_disables_the_demo_accounts(
-    tmp_path: Path, passwords: Counting, caplog: pytest.LogCaptureFixture
+    tmp_path: Path, passwords: WatchedPasswords, caplog: pytest.LogCaptureFixture
 ) -> None:
     file = AccountFile(tmp_path / ("a" * 300), passwords)
     accounts = DemoOrStoredAccounts(file)
@@ -443,7 +398,7 @@ async def test_missing_account_file_does_not_enable_forbidden_demo_accounts(file
 
 
 async def test_addresses_of_logins_are_limited_per_user_and_survive_a_restart(
-    database: AccountDatabase, passwords: Counting
+    database: AccountDatabase, passwords: WatchedPasswords
 ) -> None:
     add(database)
     file = AccountFile(database.path, passwords)
@@ -463,7 +418,7 @@ async def test_addresses_of_logins_are_limited_per_user_and_survive_a_restart(
 
 
 async def test_damaged_login_addresses_do_not_prevent_logins(
-    database: AccountDatabase, passwords: Counting, caplog: pytest.LogCaptureFixture
+    database: AccountDatabase, passwords: WatchedPasswords, caplog: pytest.LogCaptureFixture
 ) -> None:
     add(database)
     database.save_login("ada", "192.0.2.1")

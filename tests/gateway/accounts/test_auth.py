@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multiple, precondition, rule
 
 from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Account, AccountRole, LoginFailure
 from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionState, TokenLifetimes
 from helios_gateway.metrics.counters import Metrics
@@ -380,11 +381,8 @@ async def test_changed_account_revokes_its_sessions(clock: SecondsClock, now: Ac
 
 async def test_accounts_are_checked_periodically(clock: SecondsClock) -> None:
     accounts = Changing("ada")
-    running = asyncio.create_task(AuthService(accounts, now_s=clock).run(0.001))
-    async with asyncio.timeout(60):
+    async with in_background(AuthService(accounts, now_s=clock).run(0.001), "auth") as running, asyncio.timeout(60):
         await accounts.third_reload.wait()
-    running.cancel()
-    await asyncio.gather(running, return_exceptions=True)
     assert running.cancelled()
 
 

@@ -3,59 +3,28 @@
 import asyncio
 import json
 import logging
-import threading
-from collections.abc import AsyncIterator, Callable
-from pathlib import Path
-from typing import Any
+from collections.abc import Callable
 
 import aiohttp
 import pytest
-from argon2 import PasswordHasher
 
 from helios_gateway import cli
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile, DemoOrStoredAccounts
-from helios_gateway.accounts.accounts import AccountRole, Passwords
+from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
-from tests.support.gateway import Served, serving
+from tests.gateway.accounts.passwords import SECRET, WatchedPasswords
+from tests.support.gateway import Served, close_of, is_alive, serving
 from tests.support.systems import removes_open_file
 
-SECRET = "correct horse"
 REVOKED = (4403, "token revoked")
-
-
-class Held(Passwords):
-    """Fast password hashing that blocks until the test releases it."""
-
-    def __init__(self) -> None:
-        super().__init__(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
-        self.may_go = threading.Event()
-        self.may_go.set()
-
-    def is_correct(self, password: str, hashed: str | None) -> bool:
-        """Check it when that is allowed."""
-        assert self.may_go.wait(60)
-        return super().is_correct(password, hashed)
-
-
-@pytest.fixture
-def passwords() -> Held:
-    return Held()
-
-
-@pytest.fixture
-async def file(tmp_path: Path, passwords: Held) -> AsyncIterator[AccountFile]:
-    """The gateway's view of an account file that does not exist yet."""
-    file = AccountFile(tmp_path / "accounts.sqlite", passwords)
-    yield file
-    file.close()
 
 
 Command = Callable[..., None]
 
 
 @pytest.fixture
-def command(file: AccountFile, passwords: Held, monkeypatch: pytest.MonkeyPatch) -> Command:
+def command(file: AccountFile, passwords: WatchedPasswords, monkeypatch: pytest.MonkeyPatch) -> Command:
     """`helios-gateway user`, with a password where it asks for one."""
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("helios_gateway.accounts.user_command.Passwords", lambda: passwords)
@@ -67,53 +36,33 @@ def command(file: AccountFile, passwords: Held, monkeypatch: pytest.MonkeyPatch)
     return run
 
 
-async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[int, str]:
-    async with served.http.request(method, served.url + path, **options) as answer:
-        return answer.status, await answer.text()
-
-
-async def end_of(socket: aiohttp.ClientWebSocketResponse[bool]) -> tuple[Any, Any]:
-    """Return how the socket is closed."""
-    async with asyncio.timeout(60):
-        while True:
-            message = await socket.receive()
-            if message.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
-                assert message.type is aiohttp.WSMsgType.CLOSE, message
-                return message.data, message.extra
-
-
-async def is_well(socket: aiohttp.ClientWebSocketResponse[bool], served: Served) -> bool:
-    await socket.send_json({"type": "ping"})
-    return bool(await served.next_of(socket, "pong"))
-
-
 @pytest.mark.parametrize("path", ["/api/v1/auth/logout", "/api/auth/logout"])
 async def test_logout_closes_its_sockets_immediately(path: str) -> None:
     async with serving(limits=Limits(sweep_s=3600)) as served:
         other = await served.open(autoclose=False)
         await served.log_in()
         sockets = [await served.open(autoclose=False) for _ in range(2)]
-        assert await ask(served, "POST", path, headers=served.headers) == (200, '{"ok":true}\n')
-        assert [await end_of(socket) for socket in sockets] == [REVOKED] * 2
-        assert await is_well(other, served)
-        assert await ask(served, "POST", path, headers=served.headers) == (401, "Invalid token\n")
-        assert (await ask(served, "GET", "/admin/cluster/status", headers=served.headers))[0] == 401
+        assert await served.ask("POST", path, headers=served.headers) == (200, '{"ok":true}\n')
+        assert [await close_of(socket) for socket in sockets] == [REVOKED] * 2
+        assert await is_alive(other)
+        assert await served.ask("POST", path, headers=served.headers) == (401, "Invalid token\n")
+        assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
         body = {"refresh_token": served.refresh_token}
-        assert await ask(served, "POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
+        assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
 
 
 async def test_logout_errors_are_those_of_the_go_gateway(served: Served) -> None:
     path = "/api/auth/logout"
-    assert await ask(served, "GET", path, headers=served.headers) == (405, "Method not allowed\n")
-    assert await ask(served, "POST", path) == (401, "Missing authorization\n")
-    assert await ask(served, "POST", path, headers={"Authorization": "x"}) == (401, "Invalid token\n")
-    assert (await ask(served, "GET", "/admin/cluster/status", headers=served.headers))[0] == 200
+    assert await served.ask("GET", path, headers=served.headers) == (405, "Method not allowed\n")
+    assert await served.ask("POST", path) == (401, "Missing authorization\n")
+    assert await served.ask("POST", path, headers={"Authorization": "x"}) == (401, "Invalid token\n")
+    assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 200
 
 
 async def test_readonly_user_can_log_out(served: Served) -> None:
     await served.log_in("viewer", "viewer123")
-    assert await ask(served, "POST", "/api/auth/logout", headers=served.headers) == (200, '{"ok":true}\n')
-    assert await ask(served, "POST", "/api/auth/logout", headers=served.headers) == (401, "Invalid token\n")
+    assert await served.ask("POST", "/api/auth/logout", headers=served.headers) == (200, '{"ok":true}\n')
+    assert await served.ask("POST", "/api/auth/logout", headers=served.headers) == (401, "Invalid token\n")
 
 
 async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) -> None:
@@ -122,14 +71,14 @@ async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) 
     admin = served.headers
     await served.log_in("viewer", "viewer123")
     viewer = served.headers
-    status, text = await ask(served, "POST", path, headers=admin, json={"username": "viewer"})
+    status, text = await served.ask("POST", path, headers=admin, json={"username": "viewer"})
     assert (status, json.loads(text)) == (200, {"ok": True, "logins": 1})
-    assert await ask(served, "POST", "/api/auth/logout", headers=viewer) == (401, "Invalid token\n")
-    assert await is_well(socket, served)
-    status, text = await ask(served, "POST", path, headers=admin, json={"all": True})
+    assert await served.ask("POST", "/api/auth/logout", headers=viewer) == (401, "Invalid token\n")
+    assert await is_alive(socket)
+    status, text = await served.ask("POST", path, headers=admin, json={"all": True})
     assert (status, json.loads(text)) == (200, {"ok": True, "logins": 1})
-    assert await end_of(socket) == REVOKED
-    assert await ask(served, "POST", path, headers=admin, json={"all": True}) == (401, "Invalid token\n")
+    assert await close_of(socket) == REVOKED
+    assert await served.ask("POST", path, headers=admin, json={"all": True}) == (401, "Invalid token\n")
 
 
 async def test_invalid_revocation_is_rejected(served: Served) -> None:
@@ -144,26 +93,26 @@ async def test_invalid_revocation_is_rejected(served: Served) -> None:
         b'{"user":"admin"}',
         b"\xff",
     ):
-        status, text = await ask(served, "POST", path, headers=served.headers, data=body)
+        status, text = await served.ask("POST", path, headers=served.headers, data=body)
         assert (status, text) == (400, 'Invalid request: send {"username": …} or {"all": true}\n'), body
-    assert await ask(served, "GET", path, headers=served.headers) == (405, "Method not allowed\n")
-    assert await ask(served, "POST", path, json={"all": True}) == (401, "Missing authorization\n")
+    assert await served.ask("GET", path, headers=served.headers) == (405, "Method not allowed\n")
+    assert await served.ask("POST", path, json={"all": True}) == (401, "Missing authorization\n")
     admin = served.headers
     await served.log_in("viewer", "viewer123")
-    assert await ask(served, "POST", path, headers=served.headers, json={"all": True}) == (403, "Forbidden\n")
-    assert (await ask(served, "GET", "/admin/cluster/status", headers=admin))[0] == 200
+    assert await served.ask("POST", path, headers=served.headers, json={"all": True}) == (403, "Forbidden\n")
+    assert (await served.ask("GET", "/admin/cluster/status", headers=admin))[0] == 200
 
 
 async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: Served) -> None:
     body = {"refresh_token": served.refresh_token}
     socket = await served.open(autoclose=False)
-    status, text = await ask(served, "POST", "/api/auth/refresh", json=body)
+    status, text = await served.ask("POST", "/api/auth/refresh", json=body)
     assert status == 200
-    assert await is_well(socket, served)
-    assert await ask(served, "POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
-    assert await end_of(socket) == REVOKED
+    assert await is_alive(socket)
+    assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
+    assert await close_of(socket) == REVOKED
     renewed = {"Authorization": f"Bearer {json.loads(text)['token']}"}
-    assert (await ask(served, "GET", "/admin/cluster/status", headers=renewed))[0] == 401
+    assert (await served.ask("GET", "/admin/cluster/status", headers=renewed))[0] == 401
     assert served.gateway.metrics.logins["reused"] == 1
 
 
@@ -171,12 +120,12 @@ async def test_refresh_keeps_the_socket_open_until_the_token_expires() -> None:
     async with serving(lifetimes=TokenLifetimes(life_s=60)) as served:
         socket = await served.open(autoclose=False)
         served.clock.now_ns += 50 * 10**9
-        status, _ = await ask(served, "POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
+        status, _ = await served.ask("POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
         assert status == 200
         served.clock.now_ns += 59 * 10**9
-        assert await is_well(socket, served)
+        assert await is_alive(socket)
         served.clock.now_ns += 10**9
-        assert await end_of(socket) == (4401, "token expired")
+        assert await close_of(socket) == (4401, "token expired")
 
 
 @pytest.mark.parametrize(
@@ -194,9 +143,9 @@ async def test_changed_account_loses_its_sockets(file: AccountFile, command: Com
         await served.log_in("ada", SECRET)
         socket = await served.open(autoclose=False)
         command(*change, password="another one")
-        assert await end_of(socket) == REVOKED
-        assert await is_well(other, served)
-        assert (await ask(served, "GET", "/admin/cluster/status", headers=served.headers))[0] == 401
+        assert await close_of(socket) == REVOKED
+        assert await is_alive(other)
+        assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
 
 
 async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(file: AccountFile, command: Command) -> None:
@@ -207,7 +156,7 @@ async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(file: Ac
     async with serving(accounts=file, is_logged_in=False) as served:
         for name, password in (("ada", SECRET + "x"), ("bob", SECRET), ("eve", SECRET)):
             body = {"username": name, "password": password}
-            assert await ask(served, "POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
+            assert await served.ask("POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         assert served.gateway.metrics.logins == {"wrong": 2, "disabled": 1}
 
 
@@ -215,15 +164,15 @@ async def test_first_account_revokes_demo_sessions(file: AccountFile, command: C
     async with serving(accounts=DemoOrStoredAccounts(file)) as served:
         socket = await served.open(autoclose=False)
         command("add", "admin", "--role", "admin")
-        assert await end_of(socket) == REVOKED
+        assert await close_of(socket) == REVOKED
         body = {"username": "admin", "password": "admin123"}
-        assert await ask(served, "POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
+        assert await served.ask("POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         await served.log_in("admin", SECRET)
-        assert await is_well(await served.open(), served)
+        assert await is_alive(await served.open())
 
 
 async def test_hashing_a_password_does_not_block_the_gateway(
-    file: AccountFile, command: Command, passwords: Held
+    file: AccountFile, command: Command, passwords: WatchedPasswords
 ) -> None:
     command("add", "ada", "--role", "admin")
     file.load()
@@ -233,7 +182,7 @@ async def test_hashing_a_password_does_not_block_the_gateway(
         passwords.may_go.clear()
         logging_in = asyncio.create_task(served.log_in("ada", SECRET))
         for _ in range(3):
-            assert await is_well(socket, served)
+            assert await is_alive(socket)
         assert not logging_in.done()
         passwords.may_go.set()
         await logging_in
@@ -264,12 +213,12 @@ async def test_login_secrets_are_not_logged(
     async with serving(accounts=file, is_logged_in=False) as served:
         result = await served.log_in("ada", SECRET)
         typed_as_name = {"username": "the real passphrase", "password": "the real passphrase"}
-        await ask(served, "POST", "/api/auth/login", json=typed_as_name)
+        await served.ask("POST", "/api/auth/login", json=typed_as_name)
         for _ in range(2):
-            _, text = await ask(served, "POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
+            _, text = await served.ask("POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
         renewed = await served.log_in("ada", SECRET)
         await (await served.http.ws_connect(f"{served.url}/ws/cluster?token={renewed['token']}")).close()
-        await ask(served, "POST", "/api/auth/logout", headers=served.headers)
+        await served.ask("POST", "/api/auth/logout", headers=served.headers)
     assert text == "Invalid token\n"
     assert "was used twice" in caplog.text
     secrets = [SECRET, "the real passphrase", *(result[key] for key in ("token", "refresh_token")), renewed["token"]]
@@ -289,4 +238,4 @@ async def test_granted_admin_role_allows_access(file: AccountFile, command: Comm
         database.set_role("ada", AccountRole.ADMIN)
         database.close()
         await served.log_in("ada", SECRET)
-        assert await is_well(await served.open(), served)
+        assert await is_alive(await served.open())

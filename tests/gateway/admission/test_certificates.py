@@ -29,6 +29,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.gateway import Socket, is_alive, log_in
 from tests.support.systems import NO_SUCH_FILE, posix_files
 from tests.support.waiting import until
 
@@ -80,6 +81,22 @@ class Secure:
     port: int
     http: aiohttp.ClientSession
     trust: ssl.SSLContext
+
+    async def open(self) -> Socket:
+        """Log in, and return a socket that has had its first status."""
+        url = self.gateway.ports["node1"].url
+        headers = {"Authorization": f"Bearer {await log_in(url, ssl=self.trust)}"}
+        socket = await self.http.ws_connect(f"{url}/ws/cluster", headers=headers)
+        assert (await socket.receive_json(timeout=60))["type"] == "status"
+        return socket
+
+    async def until_renewed(self, serial: Any) -> None:
+        """Wait until a new client is shown another certificate than this."""
+
+        async def is_renewed() -> bool:
+            return bool(await self.serial_shown() != serial)
+
+        await until(is_renewed)
 
     async def serial_shown(self, host: str = "127.0.0.1") -> Any:
         """The serial number of the certificate that a new client is shown."""
@@ -158,22 +175,15 @@ async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
 
 
 async def test_login_and_socket_work_over_tls(secure: Secure) -> None:
-    url = secure.gateway.ports["node1"].url
-    assert url == f"https://127.0.0.1:{secure.port}"
-    async with secure.http.post(f"{url}/api/auth/login", json={"username": "admin", "password": "admin123"}) as answer:
-        token = (await answer.json())["token"]
-    async with secure.http.ws_connect(f"{url}/ws/cluster", headers={"Authorization": f"Bearer {token}"}) as socket:
-        assert (await socket.receive_json(timeout=60))["type"] == "status"
+    assert secure.gateway.ports["node1"].url == f"https://127.0.0.1:{secure.port}"
+    async with await secure.open() as socket:
+        assert await is_alive(socket)
 
 
 async def test_closing_a_websocket_over_tls_logs_no_error(secure: Secure, caplog: pytest.LogCaptureFixture) -> None:
     hub, connections = secure.gateway.hub, secure.gateway.client_limits.connections
-    url = secure.gateway.ports["node1"].url
-    async with secure.http.post(f"{url}/api/auth/login", json={"username": "admin", "password": "admin123"}) as answer:
-        headers = {"Authorization": f"Bearer {(await answer.json())['token']}"}
     for closing_side in ("client", "gateway", "both"):
-        async with secure.http.ws_connect(f"{url}/ws/cluster", headers=headers) as socket:
-            await socket.receive_json(timeout=60)
+        async with await secure.open() as socket:
             if closing_side != "client":
                 hub.close()
             if closing_side == "both":
@@ -195,20 +205,14 @@ def test_tls_before_1_2_is_rejected(certificates: Certificates) -> None:
 async def test_renewed_certificate_keeps_open_sockets(
     secure: Secure, authority: Authority, certificates: Certificates, host: str
 ) -> None:
-    url = secure.gateway.ports["node1"].url
-    async with secure.http.post(f"{url}/api/auth/login", json={"username": "admin", "password": "admin123"}) as answer:
-        token = (await answer.json())["token"]
-    async with secure.http.ws_connect(f"{url}/ws/cluster", headers={"Authorization": f"Bearer {token}"}) as socket:
-        assert (await socket.receive_json(timeout=60))["type"] == "status"
+    async with await secure.open() as socket:
         before = await secure.serial_shown(host)
         assert await secure.serial_shown(host) == before
         authority.renew()
         certificates.reload()
         after = await secure.serial_shown(host)
         assert after != before
-        await socket.send_json({"type": "ping"})
-        while (await socket.receive_json(timeout=60))["type"] != "pong":
-            pass  # on a busy machine, periodic messages come first
+        assert await is_alive(socket)
 
 
 async def test_changed_certificate_is_loaded_without_a_signal(
@@ -217,11 +221,7 @@ async def test_changed_certificate_is_loaded_without_a_signal(
     before = await secure.serial_shown()
     watching = asyncio.create_task(certificates.watch(0.01))
     authority.renew()
-
-    async def is_renewed() -> bool:
-        return bool(await secure.serial_shown() != before)
-
-    await until(is_renewed)
+    await secure.until_renewed(before)
     watching.cancel()
 
 
@@ -247,11 +247,7 @@ async def test_incomplete_certificate_renewal_is_logged_once(
     assert caplog.text.count("the previous certificate stays in use") == 1
     assert await secure.serial_shown() == before
     authority.put(authority.key, issued.private_key_pem.bytes())
-
-    async def is_renewed() -> bool:
-        return bool(await secure.serial_shown() != before)
-
-    await until(is_renewed)
+    await secure.until_renewed(before)
     watching.cancel()
 
 

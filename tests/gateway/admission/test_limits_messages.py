@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
-from tests.support.gateway import SLOW, Served, serving
+from tests.support.gateway import SLOW, Served, ping, serving
 from tests.support.waiting import until
 
 
@@ -102,8 +102,7 @@ async def test_messages_within_the_rate_get_no_error() -> None:
     async with serving(limits=limits) as served, await served.open() as ws:
         await ws.receive_json(timeout=60)
         for _ in range(200):
-            await ws.send_str('{"type":"ping"}')
-            assert (await ws.receive_json(timeout=60))["type"] == "pong"
+            assert await ping(ws) == "pong"
 
 
 async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytest.LogCaptureFixture) -> None:
@@ -169,8 +168,7 @@ async def test_undocumented_messages_are_rejected_and_counted(served: Served, fr
         assert error["type"] == "error"
         assert error["data"]["error"]
         assert served.gateway.metrics.abused["malformed"] == 1
-        await ws.send_str('{"type":"ping"}')
-        assert (await ws.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(ws) == "pong"
 
 
 async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCaptureFixture) -> None:

@@ -18,14 +18,9 @@ from tests.support.waiting import until
 OPENMETRICS = "application/openmetrics-text; version=1.0.0"
 
 
-async def ask(served: Served, path: str, **headers: str) -> tuple[int, str]:
-    async with served.http.get(f"{served.url}{path}", headers=headers) as answer:
-        return answer.status, await answer.text()
-
-
 async def figures(served: Served) -> dict[tuple[str, str], float]:
     """Every sample of `/metrics`, by its name and the value of its label."""
-    status, text = await ask(served, "/metrics")
+    status, text = await served.ask("GET", "/metrics")
     assert status == 200
     families: Any = text_string_to_metric_families(text)
     return {
@@ -34,25 +29,25 @@ async def figures(served: Served) -> dict[tuple[str, str], float]:
 
 
 async def test_health_checks_need_no_token_and_no_allowed_host(served: Served) -> None:
-    assert await ask(served, "/healthz", Host="10.1.2.3") == (200, "ok\n")
+    assert await served.ask("GET", "/healthz", headers={"Host": "10.1.2.3"}) == (200, "ok\n")
     await until(served.gateway.health.is_ready)
-    assert await ask(served, "/readyz", Host="10.1.2.3") == (200, "ready\n")
+    assert await served.ask("GET", "/readyz", headers={"Host": "10.1.2.3"}) == (200, "ready\n")
 
 
 async def test_metrics_need_an_allowed_host(served: Served) -> None:
-    assert (await ask(served, "/metrics", Host="evil.example"))[0] == 403
+    assert (await served.ask("GET", "/metrics", headers={"Host": "evil.example"}))[0] == 403
 
 
 async def test_metrics_need_a_token_unless_the_request_comes_from_this_machine() -> None:
     async with serving(is_proxied=True) as served:
         # A proxy can run on this machine, so no client behind it counts as local.
         for headers in ({}, {"X-Forwarded-For": "127.0.0.1"}, {"X-Forwarded-For": "192.0.2.1"}):
-            assert (await ask(served, "/metrics", **headers))[0] == 401
-        assert (await ask(served, "/metrics", Authorization="Bearer wrong"))[0] == 401
+            assert (await served.ask("GET", "/metrics", headers=headers))[0] == 401
+        assert (await served.ask("GET", "/metrics", headers={"Authorization": "Bearer wrong"}))[0] == 401
         await served.log_in("viewer", "viewer123")
-        assert (await ask(served, "/metrics", **served.headers))[0] == 403
+        assert (await served.ask("GET", "/metrics", headers=served.headers))[0] == 403
         await served.log_in("admin", "admin123")
-        status, text = await ask(served, "/metrics", **served.headers)
+        status, text = await served.ask("GET", "/metrics", headers=served.headers)
         assert status == 200
         assert "helios_gateway_ready" in text
 
@@ -68,20 +63,20 @@ async def test_health_checks_and_metrics_allow_only_get(served: Served, path: st
 async def test_gateway_without_a_running_node_is_not_ready() -> None:
     async with serving() as served:
         for node in ("node1", "node2", "node3"):
-            assert (await ask(served, "/readyz"))[0] == 200
+            assert (await served.ask("GET", "/readyz"))[0] == 200
             await served.fault(fault="stop", node=node)
-        assert await ask(served, "/readyz") == (503, "No node of the cluster is running\n")
-        assert (await ask(served, "/healthz"))[0] == 200
+        assert await served.ask("GET", "/readyz") == (503, "No node of the cluster is running\n")
+        assert (await served.ask("GET", "/healthz"))[0] == 200
         await served.fault(fault="start", node="node2")
-        assert await ask(served, "/readyz") == (200, "ready\n")
+        assert await served.ask("GET", "/readyz") == (200, "ready\n")
 
 
 async def test_paused_cluster_is_ready_and_stalled_cluster_is_not() -> None:
     async with serving() as served:
         await served.fault(fault="pause")
-        assert await ask(served, "/readyz") == (200, "ready\n")
+        assert await served.ask("GET", "/readyz") == (200, "ready\n")
         served.gateway.health._watched = {"": Stalled(served.gateway.cluster)}
-        assert await ask(served, "/readyz") == (503, "The cluster is stalled\n")
+        assert await served.ask("GET", "/readyz") == (503, "The cluster is stalled\n")
 
 
 class Stalled:
@@ -98,8 +93,8 @@ class Stalled:
 async def test_draining_gateway_is_not_ready_and_rejects_clients() -> None:
     async with serving() as served:
         await served.gateway.drain(0.2)
-        assert await ask(served, "/readyz") == (503, "The server is stopping\n")
-        assert (await ask(served, "/healthz"))[0] == 200
+        assert await served.ask("GET", "/readyz") == (503, "The server is stopping\n")
+        assert (await served.ask("GET", "/healthz"))[0] == 200
         async with served.http.post(f"{served.url}/api/auth/login", json={}) as answer:
             assert answer.status == 503
             assert answer.headers["Retry-After"] == "5"
@@ -176,7 +171,7 @@ async def test_invalid_openmetrics_version_is_ignored(served: Served) -> None:
 async def test_metrics_have_no_user_names_or_secrets(served: Served) -> None:
     async with await served.open() as socket:
         await socket.receive_json(timeout=60)
-        text = (await ask(served, "/metrics"))[1]
+        text = (await served.ask("GET", "/metrics"))[1]
     for secret in ("admin", "127.0.0.1", served.refresh_token, served.headers["Authorization"].split()[1]):
         assert secret not in text
 

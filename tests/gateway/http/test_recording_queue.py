@@ -16,6 +16,7 @@ from helios_gateway.http import recording_queue, rest
 from helios_gateway.http.recording_queue import MAX_PER_LOGIN, QueueFullError, RecordingQueue
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.gateway import log_in
 from tests.support.waiting import until
 
 HANGS, HUGE, SMALL = 1, 2, 3
@@ -60,9 +61,7 @@ async def fetcher() -> AsyncIterator[Fetcher]:
     cluster.files, cluster.extras = [], Extras(write_recording=cluster.write_recording)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports["node1"].url) as http:
-        async with http.post("/api/auth/login", json={"username": "admin", "password": "admin123"}) as response:
-            token = (await response.json())["token"]
-        yield Fetcher(http, token, cluster.files)
+        yield Fetcher(http, await log_in(gateway.ports["node1"].url), cluster.files)
 
 
 async def test_simultaneous_requests_are_queued(fetcher: Fetcher) -> None:

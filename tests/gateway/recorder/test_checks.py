@@ -40,6 +40,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.alerts.test_channels import Chat
 from tests.gateway.test_service import Manager
+from tests.support.gateway import log_in
 from tests.support.systems import CONFIG_HOME, DATA_HOME
 from tests.support.waiting import until
 
@@ -99,18 +100,12 @@ async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: Cluste
         body = await only_problem(gateway, "Connection refused")
         assert body.startswith("billing: Not observing: 127.0.0.1:1: Connection refused")
         assert await get(gateway, Host="evil.example") == (503, "Not observing: 1 of 2 clusters")
-        admin = await log_in(gateway, "admin", "admin123")
-        viewer = await log_in(gateway, "viewer", "viewer123")
+        admin = "Bearer " + await log_in(gateway.ports[""].url, "admin", "admin123")
+        viewer = "Bearer " + await log_in(gateway.ports[""].url, "viewer", "viewer123")
         assert "billing" in (await get(gateway, Host="evil.example", Authorization=admin))[1]
         assert "billing" not in (await get(gateway, Host="evil.example", Authorization=viewer))[1]
         assert await get(gateway, "/readyz?exclude=recording&exclude=observing") == (200, "ready")
         assert (await get(gateway, "/readyz?exclude=recording"))[0] == 503
-
-
-async def log_in(gateway: Gateway, username: str, password: str) -> str:
-    url, login = f"{gateway.ports[''].url}/api/auth/login", {"username": username, "password": password}
-    async with aiohttp.ClientSession() as http, http.post(url, json=login) as response:
-        return f"Bearer {(await response.json())['token']}"
 
 
 async def test_cluster_whose_members_are_all_down_is_observed(

@@ -60,6 +60,7 @@ from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.gateway import log_in, next_of
 from tests.support.journal_checks import check_whole
 from tests.support.monitors import live_monitor, monitoring
 from tests.support.systems import DATA_HOME
@@ -122,30 +123,12 @@ def watching(url: str) -> AbstractAsyncContextManager[Monitor]:
     return monitoring(ClusterConfig("Test", (parse_address(url),), ADMIN))
 
 
-async def log_in(http: aiohttp.ClientSession, url: str) -> str:
-    """Return the token."""
-    login = {"username": "admin", "password": "admin123"}
-    async with http.post(f"{url}/api/auth/login", json=login) as answer:
-        token: str = (await answer.json())["token"]
-        return token
-
-
 @asynccontextmanager
 async def connected(url: str, query: str = "") -> AsyncIterator[aiohttp.ClientWebSocketResponse[bool]]:
     """Connect as the guide says."""
-    async with aiohttp.ClientSession() as http:
-        token = await log_in(http, url)
-        async with http.ws_connect(f"{url}/ws/cluster?token={token}{query}") as socket:
-            yield socket
-
-
-async def next_of(socket: aiohttp.ClientWebSocketResponse[bool], message_type: str, **data: object) -> dict[str, Any]:
-    """Return the next message of that type that contains `data`."""
-    async with asyncio.timeout(60):
-        while True:
-            message: dict[str, Any] = await socket.receive_json()
-            if message["type"] == message_type and data.items() <= message["data"].items():
-                return message
+    token = await log_in(url)
+    async with aiohttp.ClientSession() as http, http.ws_connect(f"{url}/ws/cluster?token={token}{query}") as socket:
+        yield socket
 
 
 async def test_clients_of_the_documented_api_get_status_and_inferred_changes(observed: Observed) -> None:
@@ -317,8 +300,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
     async with observed.serving(), connected(observed.url) as socket:
         config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         monitor = live_monitor(config)
-        showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO()))
-        try:
+        async with in_background(show_overview(monitor, out=terminal, err=StringIO()), "showing"):
             await until(lambda: headline() == "Healthy")
             with monkeypatch.context() as stuck:
                 stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
@@ -329,9 +311,6 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
                 assert (observed.cluster.overview() or {})["writes"] == "unknown"
                 assert assess(monitor.state).level is Health.UNKNOWN
             await until(lambda: headline() == "Healthy")
-        finally:
-            showing.cancel()
-            await asyncio.wait({showing})
 
 
 async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_state(
@@ -425,7 +404,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
 
     observed.cluster.extras = Extras(write_recording=write_large_file)
     async with observed.serving(), aiohttp.ClientSession() as http:
-        headers = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
+        headers = {"Authorization": f"Bearer {await log_in(observed.url)}"}
         response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
         await response.content.readany()
         response.close()
@@ -453,12 +432,7 @@ async def test_history_needs_the_permission_to_watch(observed: Observed, path: s
             except aiohttp.WSServerHandshakeError as error:
                 return error.status
 
-        async def log_in(username: str) -> str:
-            login = {"username": username, "password": f"{username}123"}
-            async with http.post(f"{observed.url}/api/auth/login", json=login) as answer:
-                return str((await answer.json())["token"])
-
-        admin, viewer = await log_in("admin"), await log_in("viewer")
+        admin, viewer = await log_in(observed.url), await log_in(observed.url, "viewer", "viewer123")
         assert await answered(admin, recording) in {200, 204}
         assert await answered(viewer, recording) == 403
         for token in ("", *forgeries(admin).values()):
@@ -482,12 +456,8 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
     config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
     cluster = ObservedCluster(config, SettingsFile(tmp_path))
-    running = asyncio.create_task(cluster.run())
-    try:
+    async with in_background(cluster.run(), "running"):
         await until(lambda: "Connection refused" in (cluster.overview() or {"detail": ""})["detail"])
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
 
 
 async def test_incomplete_login_is_an_error_at_the_start() -> None:
@@ -520,7 +490,7 @@ async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
     gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), aiohttp.ClientSession() as http:
         url = gateway.ports["node1"].url
-        headers = {"Authorization": f"Bearer {await log_in(http, url)}"}
+        headers = {"Authorization": f"Bearer {await log_in(url)}"}
         async with http.get(f"{url}/api/clusters", headers=headers) as answer:
             listed = (await answer.json())["clusters"]
         assert [cluster["name"] for cluster in listed] == list(names)
@@ -552,13 +522,9 @@ async def test_desktop_app_downloads_missing_history(
         def show(monitor: Monitor) -> None:
             monitor.listen_to_jumps(lambda: jumps.append(None))
 
-        running = asyncio.create_task(watch(config, folder, time.time_ns, show, pytest.fail))
-        try:
+        async with in_background(watch(config, folder, time.time_ns, show, pytest.fail), "running"):
             # The first jump is to the checkpoint of the gateway.
             await until(lambda: len(jumps) > 1 and not gaps_of(journal))
-        finally:
-            running.cancel()
-            await asyncio.wait({running})
 
     async with observed.serving():
         config = replace(config, addresses=(parse_address(observed.url),))

@@ -13,7 +13,7 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from tests.gateway.raw_socket import RawSocket
-from tests.support.gateway import Served, serving
+from tests.support.gateway import Served, log_in, serving
 from tests.support.programs import import_uvloop
 from tests.support.waiting import until
 
@@ -45,9 +45,7 @@ def changes(messages: list[dict[str, Any]]) -> int:
 async def check_that_it_goes_on(trust: ssl.SSLContext | None = None, **options: Any) -> None:
     """Check the messages of a client that has recovered."""
     async with serving(limits=LIMITS, is_logged_in=False, **options) as served:
-        body = {"username": "admin", "password": "admin123"}
-        async with served.http.post(f"{served.url}/api/auth/login", json=body, ssl=trust or True) as answer:
-            served.headers = {"Authorization": (await answer.json())["token"]}
+        served.headers = {"Authorization": await log_in(served.url, ssl=trust or True)}
         with await RawSocket.open(served, receive_bytes=4096, trust=trust) as slow:
             result = await stall(served)
             for _ in range(100):

@@ -13,7 +13,9 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
-from tests.support.gateway import SLOW, Served, serving
+from tests.e2e.attacks.wire import UPGRADE
+from tests.gateway.admission.clients import TOPICS
+from tests.support.gateway import SLOW, Served, next_of, ping, serving
 from tests.support.waiting import until
 
 GUIDE_DATA = {
@@ -34,7 +36,6 @@ GUIDE_DATA = {
 }
 GUIDE_DATA["status_update"] = GUIDE_DATA["status"]
 QUICK = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05, sweep_s=0.02)
-ALL = ("status", "latency", "uptime", "snapshot", "custom_metrics", "state_changes", "peer_changes")
 
 
 def subscribe(**wanted: object) -> str:
@@ -99,7 +100,7 @@ async def test_status_latency_and_uptime_are_sent_periodically() -> None:
     async with serving(limits=QUICK) as served, await served.open() as ws:
         for _ in range(3):
             for message_type in ("status", "latency", "uptime"):
-                await served.next_of(ws, message_type)
+                await next_of(ws, message_type)
 
 
 async def test_prev_names_the_previous_message() -> None:
@@ -147,35 +148,32 @@ async def test_subscription_selects_topics_and_sends_the_status_immediately(serv
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         await ws.send_str(subscribe(peer_changes=True))
-        await ws.send_str('{"type":"ping"}')
-        assert (await ws.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(ws) == "pong"
         await served.fault(fault="heal")
         await ws.send_str('{"type":"nonsense"}')
-        await ws.send_str(subscribe(**dict.fromkeys(ALL, True)))
+        await ws.send_str(subscribe(**dict.fromkeys(TOPICS, True)))
         update = await ws.receive_json(timeout=60)
         assert update["type"] == "status_update"
         # It is already on, so no new status is sent.
         await ws.send_str(subscribe(status=True))
-        await ws.send_str('{"type":"ping"}')
-        assert (await ws.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(ws) == "pong"
         await ws.send_str('{"type":"unsubscribe"}')
         await served.fault(fault="heal")
-        await ws.send_str('{"type":"ping"}')
-        assert (await ws.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(ws) == "pong"
 
 
 async def test_stopped_node_sends_an_error_instead_of_its_status() -> None:
     async with serving(limits=replace(SLOW, status_s=0.05)) as served, await served.open("node2") as ws:
-        await served.next_of(ws, "status")
+        await next_of(ws, "status")
         await served.fault(fault="stop", node="node2")
-        error = await served.next_of(ws, "error")
+        error = await next_of(ws, "error")
         assert error["data"] == {"error": "Failed to retrieve cluster status", "node_stopped": True}
         # In place of each status, and of the first one of a newcomer.
         assert (await ws.receive_json(timeout=60))["type"] == "error"
         async with await served.open("node2") as other:
             assert (await other.receive_json(timeout=60))["type"] == "error"
         await served.fault(fault="start", node="node2")
-        assert (await served.next_of(ws, "status_update"))["data"]["node_id"] == "node2"
+        assert (await next_of(ws, "status_update"))["data"]["node_id"] == "node2"
 
 
 async def test_fault_sends_one_status_update_to_each_client(served: Served) -> None:
@@ -187,8 +185,7 @@ async def test_fault_sends_one_status_update_to_each_client(served: Served) -> N
             await served.fault(fault=fault, node="node2")
             for ws, message_type in zip((one, two), types, strict=True):
                 assert (await ws.receive_json(timeout=60))["type"] == message_type
-                await ws.send_str('{"type":"ping"}')
-                assert (await ws.receive_json(timeout=60))["type"] == "pong"
+                assert await ping(ws) == "pong"
                 await ws.send_str("{}")
 
 
@@ -207,7 +204,7 @@ async def test_removed_node_closes_its_sockets_and_is_not_found() -> None:
 async def test_pending_messages_are_sent_before_the_close_frame(served: Served) -> None:
     hub = served.gateway.hub
     async with await served.open() as ws:
-        await served.next_of(ws, "status")
+        await next_of(ws, "status")
         hub.publish(NodeEvent("node1", PeerChange("node1", "removed", "localhost:8001")))
         hub.publish(NodeRemoved("node1"))
         assert (await ws.receive_json(timeout=60))["type"] == "peer_change"
@@ -246,8 +243,7 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
             assert answer.status == 200
         # The first token has expired, but the session has not.
         served.clock.now_ns += 200 * 10**9
-        await ws.send_str('{"type":"ping"}')
-        assert (await ws.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(ws) == "pong"
         with pytest.raises(TimeoutError):
             await ws.receive(timeout=0.1)
         served.clock.now_ns += 700 * 10**9
@@ -258,31 +254,25 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
 
 async def test_failed_handshakes_have_the_errors_of_the_go_gateway(served: Served, captures: Path) -> None:
     cases = {case["case"]: case for case in json.loads((captures / "handshake_failures.json").read_text("utf-8"))}
-    upgrade = {
-        "Connection": "Upgrade",
-        "Upgrade": "websocket",
-        "Sec-WebSocket-Version": "13",
-        "Sec-WebSocket-Key": "AAAAAAAAAAAAAAAAAAAAAA==",
-    }
     good = served.headers["Authorization"]
     token = good.removeprefix("Bearer ")
     await served.log_in("viewer", "viewer123")
     viewer = served.headers["Authorization"]
     asked: dict[str, tuple[str, str, dict[str, str]]] = {
-        "no_token": ("GET", "", upgrade),
-        "empty_token_query": ("GET", "?token=", upgrade),
-        "bad_token_query": ("GET", "?token=bad", upgrade),
-        "bad_token_header": ("GET", "", upgrade | {"Authorization": "Bearer bad"}),
-        "readonly_role": ("GET", "", upgrade | {"Authorization": viewer}),
-        "bad_query_good_header": ("GET", "?token=bad", upgrade | {"Authorization": good}),
-        "lowercase_bearer": ("GET", "", upgrade | {"Authorization": f"bearer {token}"}),
-        "raw_header_no_bearer": ("GET", "", upgrade | {"Authorization": token}),
-        "basic_scheme": ("GET", "", upgrade | {"Authorization": "Basic YTpi"}),
-        "ok_query": ("GET", f"?token={token}", upgrade),
+        "no_token": ("GET", "", UPGRADE),
+        "empty_token_query": ("GET", "?token=", UPGRADE),
+        "bad_token_query": ("GET", "?token=bad", UPGRADE),
+        "bad_token_header": ("GET", "", UPGRADE | {"Authorization": "Bearer bad"}),
+        "readonly_role": ("GET", "", UPGRADE | {"Authorization": viewer}),
+        "bad_query_good_header": ("GET", "?token=bad", UPGRADE | {"Authorization": good}),
+        "lowercase_bearer": ("GET", "", UPGRADE | {"Authorization": f"bearer {token}"}),
+        "raw_header_no_bearer": ("GET", "", UPGRADE | {"Authorization": token}),
+        "basic_scheme": ("GET", "", UPGRADE | {"Authorization": "Basic YTpi"}),
+        "ok_query": ("GET", f"?token={token}", UPGRADE),
         "plain_http_get_good_token": ("GET", f"?token={token}", {}),
-        "post_good_token": ("POST", f"?token={token}", upgrade),
-        "wrong_ws_version": ("GET", f"?token={token}", upgrade | {"Sec-WebSocket-Version": "12"}),
-        "trailing_slash": ("GET", f"/?token={token}", upgrade),
+        "post_good_token": ("POST", f"?token={token}", UPGRADE),
+        "wrong_ws_version": ("GET", f"?token={token}", UPGRADE | {"Sec-WebSocket-Version": "12"}),
+        "trailing_slash": ("GET", f"/?token={token}", UPGRADE),
     }
     for name, (method, rest, headers) in asked.items():
         status_line, body, fields = await _raw_request(served, method, f"/ws/cluster{rest}", headers)

@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.backend import NodeEvent
 from tests.gateway.raw_socket import RawSocket
-from tests.support.gateway import Served, serving
+from tests.support.gateway import Served, ping, serving
 
 OFFER = "permessage-deflate"
 AGREED = "permessage-deflate; server_no_context_takeover; client_no_context_takeover; server_max_window_bits=12"
@@ -148,8 +148,7 @@ async def test_8_invalid_compressed_data_closes_only_that_socket(caplog: pytest.
             while (frame := await raw.frame())[0] != 0x88:
                 pass
             assert int.from_bytes(frame[1][:2], "big") == 1007
-        await other.send_str('{"type":"ping"}')
-        assert (await other.receive_json(timeout=60))["type"] == "pong"
+        assert await ping(other) == "pong"
     assert "Traceback" not in caplog.text
 
 

@@ -21,7 +21,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
-from tests.support.fakes import FakeCluster
+from tests.support.fakes import FakeCluster, open_cluster
 from tests.support.waiting import until
 
 STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
@@ -51,8 +51,7 @@ class AlertsDriver:
 
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open one that somebody else watches."""
-        opened = OpenCluster(fake.monitor.config)
-        opened.monitor = fake.monitor
+        opened = open_cluster(fake.monitor)
         self.fleet.add(opened)
         return opened
 
@@ -73,8 +72,7 @@ def wait(seconds: int, *fakes: FakeCluster) -> None:
     """Let time pass for these clusters. All nodes that are not stopped send their status."""
     for _ in range(seconds):
         for fake in fakes:
-            fake.now_s += 1
-            fake.tick()
+            fake.wait(1)
 
 
 def lose_leader(fake: FakeCluster) -> None:

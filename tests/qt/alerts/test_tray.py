@@ -10,13 +10,12 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, _line, level_icon
 from tests.qt import user
-from tests.support.fakes import FakeCluster
+from tests.support.fakes import FakeCluster, open_cluster
 
 
 @pytest.fixture
 def tray(qapp: QApplication, live: FakeCluster) -> Iterator[Tray]:
-    opened = OpenCluster(live.monitor.config)
-    opened.monitor = live.monitor
+    opened = open_cluster(live.monitor)
     made = Tray(lambda: (opened,), lambda: 2)
     yield made
     made.set_enabled(False)

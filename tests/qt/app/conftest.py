@@ -7,25 +7,19 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.qt.app.programs import program_in
 
 
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[Program]:
     """Give a program on folders of its own, without a keyring."""
-    saved_clusters, secrets = SavedClusters(tmp_path), Secrets(lambda: None)
-    made = Program(
-        DemoOptions(), make_clock(), saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
-    )
+    made = program_in(tmp_path)
     yield made
     await made.fleet.end()
 

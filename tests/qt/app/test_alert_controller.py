@@ -8,24 +8,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication, QLabel
 
-from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
-from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.user import choose_action
-from tests.support.fakes import NS, FakeCluster
+from tests.support.fakes import NS, FakeCluster, open_cluster
 from tests.support.recordings import journal, written
 from tests.support.waiting import until
 
@@ -41,31 +34,21 @@ class WindowDriver(NamedTuple):
 
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open a cluster that somebody else watches."""
-        opened = OpenCluster(fake.monitor.config)
-        opened.monitor = fake.monitor
+        opened = open_cluster(fake.monitor)
         self.program.fleet.add(opened)
         return opened
 
 
 @pytest.fixture
 async def driver(
-    qapp: QApplication, settings: QSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    qapp: QApplication, program: Program, host: WindowHost, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[WindowDriver]:
     """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
-    saved_clusters, secrets, live = SavedClusters(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
-    program = Program(
-        DemoOptions(), lambda: 0, saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
-    )
-    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
-    host = WindowHost(qapp, program, session, settings, live, DARK)
-    made = WindowDriver(program, host, AlertController(qapp, program, host.window, live))
-    host.window.show()
+    made = WindowDriver(program, host, AlertController(qapp, program, host.window, host.settings))
     made.telling.begin()
     yield made
     await made.telling.close()
-    await host.shut_down()
-    await program.fleet.end()
 
 
 async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
@@ -127,7 +110,6 @@ async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
     await until(lambda: alerted == [driver.host.window])
 
 
-@pytest.mark.slow
 async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
     fake = await journal(tmp_path / "demo.journal")
     path = await written(fake)

@@ -6,14 +6,13 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.user import choose_action, click, press
-from tests.support.fakes import FakeCluster
+from tests.support.fakes import FakeCluster, open_cluster
 from tests.support.fold_driver import STOPPED
 from tests.support.recordings import go_on, written
 from tests.support.waiting import until
@@ -27,9 +26,7 @@ LIVE = ("Demo [DEMO] · Helios", "Pause")
 async def window(recorded: FakeCluster, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
     """Give a window that shows the first of two open clusters, which has had an election."""
     for fake in (recorded, FakeCluster(name="Other", environment="")):
-        opened = OpenCluster(fake.monitor.config)
-        opened.monitor = fake.monitor
-        program.fleet.add(opened)
+        program.fleet.add(open_cluster(fake.monitor))
     yield host.window
     assert not host.window.is_closed
 

@@ -1,7 +1,6 @@
 """What the first instance of the app opens when another start asks for it."""
 
 import asyncio
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -9,9 +8,7 @@ from PySide6.QtWidgets import QPlainTextEdit
 
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.app.desktop import StartOptions, _open, _open_request
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.single_instance import OpenRequest
@@ -26,17 +23,13 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-async def program(tmp_path: Path) -> AsyncIterator[Program]:
+async def program(program: Program) -> Program:
     """Give a program with two saved clusters, without gateways. It has the password of one."""
-    saved_clusters, secrets = SavedClusters(tmp_path), Secrets(lambda: None)
+    saved_clusters = program.saved_clusters
     saved_clusters.save(SavedCluster(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
     saved_clusters.save(SavedCluster(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))
-    await secrets.set("a", "password", "pw")
-    made = Program(
-        DemoOptions(), make_clock(), saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
-    )
-    yield made
-    await made.fleet.end()
+    await program.secrets.set("a", "password", "pw")
+    return program
 
 
 def request_for(name: str) -> OpenRequest:
@@ -60,9 +53,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
 
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program) -> None:
     await _open_request(request_for("b"), program, host)
-    window = host.window
-    await opened(window, ConnectDialog)
-    (dialog,) = window.findChildren(ConnectDialog)
+    dialog = await opened(host.window, ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened
 
@@ -111,10 +102,8 @@ def test_a_request_is_decoded_unchanged() -> None:
 async def test_missing_password_of_the_first_start_is_asked_in_the_window(host: WindowHost, program: Program) -> None:
     source = GivenSource(SourceOptions(name="b"))
     opening = asyncio.create_task(_open(StartOptions(request_for("b"), source.resolve, None, None), host))
-    await until(lambda: host.window.findChild(QuestionDialog) is not None)
-    dialog = host.window.findChild(QuestionDialog)
-    assert dialog is not None
+    dialog = await opened(host.window, QuestionDialog)
     dialog.secret.setText("typed")
     click(dialog.accept_button)
     await opening
-    assert [opened.config.credentials.password for opened in program.fleet.opened] == ["typed"]
+    assert [cluster.config.credentials.password for cluster in program.fleet.opened] == ["typed"]

@@ -9,19 +9,16 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.qt.app.programs import program_in
 from tests.qt.user import click, fill, press
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 from tests.support.waiting import until
@@ -41,8 +38,7 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: 
 
     @asynccontextmanager
     async def run() -> AsyncIterator[MainWindow]:
-        saved, secrets, tasks = SavedClusters(tmp_path), Secrets(lambda: None), Tasks()
-        program = Program(DemoOptions(), make_clock(), saved, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+        program, tasks = program_in(tmp_path), Tasks()
         session = SessionRestore(program, last)
         host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
         host.window.show()

@@ -6,17 +6,14 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.app.program import Program
 from helios_gateway.demo.demo_cluster import DemoOptions
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from tests.qt.app.programs import program_in
 from tests.support.waiting import until
 
 
@@ -32,14 +29,8 @@ def phases(opened: OpenCluster) -> set[Phase]:
 
 @pytest.mark.slow
 async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
-    program = Program(
-        DemoOptions(speed=5),
-        make_clock(),
-        SavedClusters(tmp_path),
-        Secrets(lambda: None),
-        journals=tmp_path / "journals",
-        scratch=tmp_path,
-    )
+    program = program_in(tmp_path)
+    program.demo_options = DemoOptions(speed=5)
     async with embedded_gateway(seed=1, speed=5) as steady, AsyncExitStack() as dying:
         mortal = await dying.enter_async_context(embedded_gateway(seed=2, speed=5))
         demo = await program.fleet.open_demo()

@@ -10,12 +10,11 @@ import pytest
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
-from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.qt.app.programs import program_in
 from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
@@ -38,14 +37,7 @@ class Home:
     @asynccontextmanager
     async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[Program, SessionRestore]]:
         """Start the program without a window, and stop it as closing the window does."""
-        program = Program(
-            DemoOptions(),
-            make_clock(),
-            self.saved_clusters,
-            self.secrets,
-            journals=self.folder / "journals",
-            scratch=self.folder,
-        )
+        program = program_in(self.folder, self.secrets)
         session = SessionRestore(program, self.file)
         running = asyncio.create_task(session.run(self.messages.append, restores=restores))
         try:

@@ -85,7 +85,6 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
     assert settings.value("geometry") is not None
 
 
-@pytest.mark.slow
 async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_recording(
     host: WindowHost, settings: QSettings
 ) -> None:
@@ -96,7 +95,6 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     assert recent_recordings(settings) == ()
 
 
-@pytest.mark.slow
 async def test_window_says_that_it_waits_for_the_past_of_the_demo(host: WindowHost, program: Program) -> None:
     program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
     window, starting = host.window, asyncio.ensure_future(host.start_demo())
@@ -127,7 +125,6 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
 
 
-@pytest.mark.slow
 async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shares: list[float] = []
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda _dialog, done: shares.append(done))
@@ -137,7 +134,6 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
     assert isinstance(host.window.view.source, Replay)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("reanalyzes", [False, True])
 async def test_cancelled_opening_is_no_error(
     host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool
@@ -165,7 +161,6 @@ async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost
     assert window.panels.banner.text == ""
 
 
-@pytest.mark.slow
 async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
     await until(lambda: host.window.view.is_past_incident)

@@ -5,12 +5,9 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.window.test_all_clusters import window as window  # noqa: PLC0414 - a fixture
-from tests.support.fakes import FakeHost
 
 
-async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
-    window: MainWindow, host: FakeHost
-) -> None:
+async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(window: MainWindow) -> None:
     user.click(window.panels.header.cluster)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)

@@ -91,6 +91,9 @@ async def test_required_fields_give_a_configuration(asked: Asked) -> None:
         ("ftp://host:1", "Unsupported scheme"),
         ("https://host:1/?token=abc", "must not contain a token"),
         ("https://me:pw@host:1", "must not contain a username"),
+        ("localhost:1\nftp://b\nlocalhost:3", "Address 2: Unsupported scheme “ftp”"),
+        ("localhost:1, localhost:2, http://localhost:1", "Address 3 is the same server as address 1"),
+        ("localhost:1\nhttps://me:pw@b:2", "Address 2: An address must not contain a username"),
     ],
 )
 async def test_a_wrong_address_is_shown_below_the_field(asked: Asked, address: str, words: str) -> None:
@@ -259,19 +262,6 @@ async def test_unnamed_cluster_is_named_after_its_gateways(asked: Asked) -> None
     await asked.connect()
     assert asked.dialog.answer is not None
     assert asked.dialog.answer.config.name == "localhost:1 + 2"
-
-
-@pytest.mark.parametrize(
-    ("addresses", "words"),
-    [
-        ("localhost:1\nftp://b\nlocalhost:3", "Address 2: Unsupported scheme “ftp”"),
-        ("localhost:1, localhost:2, http://localhost:1", "Address 3 is the same server as address 1"),
-        ("localhost:1\nhttps://me:pw@b:2", "Address 2: An address must not contain a username"),
-    ],
-)
-async def test_the_address_that_is_wrong_is_shown_by_its_number(asked: Asked, addresses: str, words: str) -> None:
-    asked.fill(addresses)
-    assert await asked.is_open_with("address", words)
 
 
 async def test_warning_names_the_unencrypted_host(asked: Asked) -> None:

@@ -2,19 +2,11 @@
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-
-
-@pytest.fixture
-def view(qapp: QApplication) -> ViewContext:
-    return ViewContext(DARK, TimeStyle.UTC)
 
 
 @pytest.fixture

@@ -67,9 +67,7 @@ def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewCon
 
 def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
-    for _second in range(14):
-        live.now_s += 1
-        live.tick()
+    live.wait(14)
     show(view, live.monitor)
     assert view.health.level is Health.UNKNOWN
     assert reading(panel) == ("4 ms", "14 s ago")

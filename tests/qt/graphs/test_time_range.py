@@ -7,10 +7,8 @@ from unittest import mock
 import numpy as np
 import pyqtgraph as pg
 import pytest
-from PySide6.QtCore import QPoint, QPointF, QSettings, Qt, QTimer
-from PySide6.QtGui import QWheelEvent
+from PySide6.QtCore import QPoint, QSettings, Qt, QTimer
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.projection import blank_projection
@@ -109,9 +107,7 @@ def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, l
     run(live, 50)
     show(view, live.monitor)
     at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
-    nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
-    wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
-    QApplication.sendEvent(stack(panel).viewport(), wheel)
+    user.turn_wheel(stack(panel).viewport(), 1, at)
     assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
 

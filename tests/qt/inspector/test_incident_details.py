@@ -139,7 +139,6 @@ async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain:
     assert draw_connectivity(peer_links(state), state.health, DARK, 392, 1.0) is None
 
 
-@pytest.mark.slow
 async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain: Explain) -> None:
     made = SimulatedFake()
     await made.run(12)

@@ -22,15 +22,6 @@ from tests.support.fakes import FakeCluster, strict_tasks, view_of
 from tests.support.waiting import until
 
 
-@pytest.fixture
-def cluster() -> RealCluster:
-    """Return three real gateways that have reported for a while; node-3 leads."""
-    made = RealCluster()
-    made.open()
-    made.run(20)
-    return made
-
-
 def page_of(qtbot: QtBot, fake: FakeCluster, node: str) -> NodeDetails:
     view = view_of(fake)
     page = NodeDetails(view, strict_tasks())

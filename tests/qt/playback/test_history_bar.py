@@ -6,8 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from PySide6.QtCore import QPoint, QPointF, Qt
-from PySide6.QtGui import QWheelEvent
+from PySide6.QtCore import QPoint, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
@@ -23,6 +22,7 @@ from helios_desktop.qt.playback.history_bar import MAX_GRAPH_RANGES, HistoryBar
 from helios_desktop.qt.playback.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
+from tests.qt.user import turn_wheel
 from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
@@ -165,17 +165,7 @@ async def test_keys_seek(
 async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: HistoryBar) -> None:
     before = bar.scale.span_ns
     x = x_of(bar, bar.whole[1] - NS)
-    turn = QWheelEvent(
-        QPointF(x, 20),
-        QPointF(x, 20),
-        QPoint(),
-        QPoint(0, 120),
-        Qt.MouseButton.NoButton,
-        Qt.KeyboardModifier.NoModifier,
-        Qt.ScrollPhase.NoScrollPhase,
-        False,
-    )
-    QApplication.sendEvent(bar, turn)
+    turn_wheel(bar, 1, QPoint(x, 20))
     assert bar.scale.span_ns < before
     QTest.keyClick(bar, Qt.Key.Key_0)
     assert bar.scale.span_ns == before

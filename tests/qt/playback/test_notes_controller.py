@@ -13,7 +13,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import click, click_row, press
+from tests.qt.user import click, click_row, opened, press
 from tests.qt.window.steps import click_event
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.files import notes_in
@@ -23,34 +23,9 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
-def fake(recorded: FakeCluster) -> FakeCluster:
-    """Give a recorded cluster that has had an election."""
-    return recorded
-
-
-@pytest.fixture
-async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
-    """Give a window that watches it."""
-    show(window.view, fake.monitor)
-    return window
-
-
 def journal_of(fake: FakeCluster) -> Path:
     assert fake.monitor.recording_path is not None
     return fake.monitor.recording_path
-
-
-async def asked(window: MainWindow) -> NoteDialog:
-    """Wait for the dialog."""
-    found: list[NoteDialog] = []
-
-    def is_open() -> bool:
-        found[:] = [dialog for dialog in window.findChildren(NoteDialog) if dialog.isVisible()]
-        return bool(found)
-
-    await until(is_open)
-    return found[0]
 
 
 async def noted(window: MainWindow, text: str) -> None:
@@ -58,7 +33,7 @@ async def noted(window: MainWindow, text: str) -> None:
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
     press(window, "Ctrl+B")
-    dialog = await asked(window)
+    dialog = await opened(window, NoteDialog)
     dialog.edit.setPlainText(text)
     QTest.keyClick(dialog.edit, Qt.Key.Key_Return)
     await until(lambda: not dialog.isVisible())
@@ -75,7 +50,7 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fa
     (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     press(window, "Ctrl+B")
-    dialog = await asked(window)
+    dialog = await opened(window, NoteDialog)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
     click(dialog.save)
@@ -84,7 +59,6 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fa
     assert (note.at_ns, note.event, note.text) == (fake.monitor.log[number].at_ns, number, "Here\nit began")
 
 
-@pytest.mark.slow
 async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWindow, fake: FakeCluster) -> None:
     strip = window.panels.history_bar
     await until(lambda: strip.whole[0] < fake.now_ns - 60 * NS)
@@ -98,7 +72,6 @@ async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWin
     assert ((note.at_ns, note.until_ns), note.event) == (chosen, None)
 
 
-@pytest.mark.slow
 async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
     window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
@@ -114,14 +87,13 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
 
 async def test_cancel_saves_no_bookmark(window: MainWindow, fake: FakeCluster) -> None:
     press(window, "Ctrl+B")
-    dialog = await asked(window)
+    dialog = await opened(window, NoteDialog)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
     await noted(window, "second")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
 
 
-@pytest.mark.slow
 async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, fake: FakeCluster) -> None:
     (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
@@ -133,7 +105,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
     click_row(notes.table, notes.model.index(0, 0))
     click(notes.edit)
-    dialog = await asked(window)
+    dialog = await opened(window, NoteDialog)
     assert dialog.text == "lost"
     dialog.edit.setPlainText("lost for good")
     dialog.accept()
@@ -149,7 +121,6 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     assert "No bookmarks yet" in notes.whole.text()
 
 
-@pytest.mark.slow
 async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, fake: FakeCluster) -> None:
     await noted(window, "here")
     strip = window.panels.history_bar
@@ -188,7 +159,6 @@ async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -
     assert (notes.rows, history.overview) == ([], None)
 
 
-@pytest.mark.slow
 async def test_text_is_kept_if_a_note_cannot_be_written(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -201,7 +171,7 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
 
     monkeypatch.setattr("helios_desktop.qt.playback.notes_controller.add_note", refuse)
     await noted(window, "the lease expired")
-    again = await asked(window)
+    again = await opened(window, NoteDialog)
     assert again.text == "the lease expired"
     assert any("The note was not kept" in label.text() for label in again.findChildren(QLabel))
     monkeypatch.undo()

@@ -27,25 +27,20 @@ from tests.support.fakes import NS, FakeCluster, show
 from tests.support.waiting import until
 
 
-@pytest.fixture
-def fake(recorded: FakeCluster) -> FakeCluster:
-    """Give a recorded cluster that has had an election."""
-    return recorded
-
-
-@pytest.fixture
-async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
-    """Give a window that watches it."""
-    show(window.view, fake.monitor)
-    return window
-
-
 def chosen_in(dialog: SaveDialog) -> str:
     return next(button.text() for button in dialog.spans.buttons() if button.isChecked())
 
 
 def dialog_of(window: MainWindow) -> SaveDialog:
     return next(dialog for dialog in window.findChildren(SaveDialog) if dialog.isVisible())
+
+
+def start_writing(window: MainWindow, command: str, path: Path) -> SaveDialog:
+    choose_action(window.commands[command])
+    dialog = dialog_of(window)
+    dialog.path.setText(str(path))
+    dialog.start()
+    return dialog
 
 
 @pytest.mark.slow
@@ -91,10 +86,7 @@ async def test_selected_range_is_the_default(window: MainWindow, fake: FakeClust
 
 @pytest.mark.slow
 async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path) -> None:
-    choose_action(window.commands["recording.report"])
-    dialog = dialog_of(window)
-    dialog.path.setText(str(tmp_path / "report.html"))
-    dialog.start()
+    start_writing(window, "recording.report", tmp_path / "report.html")
     await until(lambda: window.panels.banner.text.startswith("Report saved"))
     assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
     assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
@@ -113,10 +105,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
         raise CancelledError
 
     monkeypatch.setattr("helios_desktop.qt.playback.saving_dialogs.save", slow_save)
-    choose_action(window.commands["recording.save"])
-    dialog = dialog_of(window)
-    dialog.path.setText(str(tmp_path / "x.helios"))
-    dialog.start()
+    dialog = start_writing(window, "recording.save", tmp_path / "x.helios")
     await asyncio.sleep(0)
     assert not dialog.write.isEnabled()
     assert dialog.progress.isVisible()
@@ -225,10 +214,7 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
-    choose_action(window.commands["recording.report"])
-    dialog = dialog_of(window)
-    dialog.path.setText(str(tmp_path / "endless.html"))
-    dialog.start()
+    dialog = start_writing(window, "recording.report", tmp_path / "endless.html")
     await until(lambda: dialog.progress.maximum() / 2 < dialog.progress.value() < dialog.progress.maximum())
     click(dialog.cancel)
     await until(lambda: not dialog.is_writing)
@@ -241,10 +227,7 @@ async def test_dialog_that_writes_does_not_cancel_a_logout(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
-    choose_action(window.commands["recording.report"])
-    dialog = dialog_of(window)
-    dialog.path.setText(str(tmp_path / "endless.html"))
-    dialog.start()
+    dialog = start_writing(window, "recording.report", tmp_path / "endless.html")
     assert dialog.close()
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     assert isValid(dialog)

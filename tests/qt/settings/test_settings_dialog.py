@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 from msgspec import Struct
-from PySide6.QtCore import QPoint, QPointF, Qt
-from PySide6.QtGui import QDesktopServices, QWheelEvent
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
 
@@ -137,18 +137,7 @@ def test_the_file_is_written_before_it_is_opened(
 
 def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, live: LiveSettings) -> None:
     for widget in (segments(dialog, THEME), number(dialog, DAYS)):
-        centre = QPointF(widget.rect().center())
-        event = QWheelEvent(
-            centre,
-            centre,
-            QPoint(),
-            QPoint(0, -120),
-            Qt.MouseButton.NoButton,
-            Qt.KeyboardModifier.NoModifier,
-            Qt.ScrollPhase.NoScrollPhase,
-            False,
-        )
-        QApplication.sendEvent(widget, event)
+        user.turn_wheel(widget, -1)
     assert live.current == Settings()
 
 

@@ -49,7 +49,6 @@ async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> O
     return name(host.open(made.fake), "bank")
 
 
-@pytest.mark.slow
 async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, host: FakeHost) -> None:
     await degraded(host)
     choose_action(window.commands["clusters.all"])
@@ -79,7 +78,6 @@ async def test_same_command_leads_back(window: MainWindow) -> None:
     assert window.pages.currentWidget() is window.panels
 
 
-@pytest.mark.slow
 async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:

@@ -18,7 +18,7 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from tests.qt.user import click
 from tests.support.captured_cluster import GATEWAYS, RealCluster
-from tests.support.fakes import NS, FakeCluster, SpyMonitor, view_of
+from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
 from tests.tools.pictures import follower
 
 
@@ -27,15 +27,6 @@ def banner_of(qtbot: QtBot, fake: FakeCluster) -> Banner:
     qtbot.addWidget(banner)
     banner.refresh()
     return banner
-
-
-@pytest.fixture
-def cluster() -> RealCluster:
-    """Give three real gateways; node-3 leads."""
-    made = RealCluster()
-    made.open()
-    made.run(20)
-    return made
 
 
 def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: FakeCluster) -> None:
@@ -121,22 +112,8 @@ def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: 
     assert banner.isHidden()
 
 
-class _Recorded(SpyMonitor):
-    """A monitor with a recording whose status the test sets."""
-
-    status = RecordingStatus()
-
-    @property
-    def recording(self) -> RecordingStatus | None:
-        return self.status
-
-    @property
-    def recording_path(self) -> Path | None:
-        return Path("/recordings/demo.journal")
-
-
 def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, fake: FakeCluster) -> None:
-    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.monitor = monitor = RecordingMonitor(fake.monitor.config, lambda: fake.now_ns)
     fake.go_live()
     monitor.status = RecordingStatus(False, "disk full")
     banner = banner_of(qtbot, fake)
@@ -145,7 +122,7 @@ def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, fake: FakeCluster) -> 
 
 
 def test_damaged_journal_is_reported_once(qtbot: QtBot, fake: FakeCluster) -> None:
-    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.monitor = monitor = RecordingMonitor(fake.monitor.config, lambda: fake.now_ns)
     fake.go_live()
     aside = Path("/recordings/demo-damaged-1.journal")
     monitor.status = RecordingStatus(True, set_aside=aside)
@@ -186,7 +163,7 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
 
 @pytest.mark.usefixtures("without_fts5")
 def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, fake: FakeCluster) -> None:
-    fake.monitor = monitor = _Recorded(fake.monitor.config, lambda: fake.now_ns)
+    fake.monitor = monitor = RecordingMonitor(fake.monitor.config, lambda: fake.now_ns)
     fake.go_live()
     monitor.status = RecordingStatus(False, str(UnsupportedSqliteError()))
     assert UnsupportedSqliteError.ADVICE in banner_of(qtbot, fake).text

@@ -34,12 +34,6 @@ from tests.tools.gallery.states import EC2
 
 
 @pytest.fixture
-def view(qtbot: QtBot) -> ViewContext:
-    """Give a context that shows nothing."""
-    return ViewContext(DARK, TimeStyle.UTC)
-
-
-@pytest.fixture
 def header(qtbot: QtBot, view: ViewContext) -> Header:
     """Give a header that is shown."""
     made = Header(view, bool, bool)
@@ -52,8 +46,7 @@ def header(qtbot: QtBot, view: ViewContext) -> Header:
 def go_on(fake: FakeCluster, seconds: int, *lost: str) -> None:
     """Let time go by, with statuses of all nodes but these."""
     for second in range(seconds):
-        fake.now_s += 1
-        fake.tick()
+        fake.wait(1)
         if second % 5 == 4:
             for node in {"node1", "node2", "node3"} - set(lost):
                 fake.status(node, commit=104_221 + round(fake.now_s))
@@ -100,9 +93,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     for node in ("node1", "node2", "node3"):
         retry_ns = live.now_ns + 90 * NS
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
-    for _second in range(42):
-        live.now_s += 1
-        live.tick()
+    live.wait(42)
     header.refresh()
     assert (header.headline.text, header.headline.duration) == ("Not connected", "for 42\xa0s")
     assert "It is unknown whether writes work." in header.headline.sentence
@@ -152,9 +143,7 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: F
     view.navigator.pause()
     header.refresh()
     before = header.headline
-    for _second in range(60):
-        live.now_s += 1
-        live.tick()
+    live.wait(60)
     header.refresh()
     assert header.headline == before
     assert (header.time.text()[:10], header.live.text()) == ("Paused at ", "Now: Unknown")

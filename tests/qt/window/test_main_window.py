@@ -7,8 +7,8 @@ import weakref
 from dataclasses import replace
 
 import pytest
-from PySide6.QtCore import QPoint, QPointF, QSettings, QSize, Qt
-from PySide6.QtGui import QKeySequence, QScreen, QWheelEvent
+from PySide6.QtCore import QPoint, QSettings, QSize, Qt
+from PySide6.QtGui import QKeySequence, QScreen
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -16,7 +16,6 @@ from PySide6.QtWidgets import (
     QDialog,
     QMenu,
     QStyle,
-    QWidget,
 )
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -31,7 +30,7 @@ from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.connect.checks import pass_all
 from tests.qt.graphs.driver import stack
-from tests.qt.user import choose_action, click, fill, press
+from tests.qt.user import choose_action, click, fill, opened, press, turn_wheel
 from tests.qt.window.steps import loaded, manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.fold_driver import STOPPED
@@ -69,9 +68,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     report_saved_clusters(host)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
     click(window.start_page.saved_clusters[0])
-    await until(lambda: open_dialog(window) is not None)
-    dialog = open_dialog(window)
-    assert dialog is not None
+    dialog = await opened(window, ConnectDialog)
     assert (dialog.form.address.text(), dialog.form.username.text()) == ("https://gw.example.com", "ops")
     dialog.form.password.setText("pw")
     dialog.accept()
@@ -116,9 +113,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     await host.secrets.set("p1", "password", "old")
     report_saved_clusters(host)
     manage(window, 0, "Edit")
-    await until(lambda: open_dialog(window) is not None)
-    dialog = open_dialog(window)
-    assert dialog is not None
+    dialog = await opened(window, ConnectDialog)
     dialog.form.token.setText("abc")
     dialog.accept()
     await until(window.start_page.demo.isEnabled)
@@ -139,19 +134,15 @@ async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWi
 
 async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow) -> None:
     click(window.start_page.connect_)
-    await until(lambda: open_dialog(window) is not None)
+    dialog = await opened(window, ConnectDialog)
     assert not window.start_page.demo.isEnabled()
-    dialog = open_dialog(window)
-    assert dialog is not None
     dialog.reject()
     await until(window.start_page.demo.isEnabled)
 
 
 async def test_a_link_fills_in_the_address_and_does_not_connect(window: MainWindow, host: FakeHost) -> None:
     window.follow_link("helios://gw1.example:8443")
-    await until(lambda: open_dialog(window) is not None)
-    dialog = open_dialog(window)
-    assert dialog is not None
+    dialog = await opened(window, ConnectDialog)
     assert dialog.form.address.text() == "gw1.example:8443"
     assert (dialog.form.username.text(), dialog.form.password.text(), dialog.form.token.text()) == ("", "", "")
     assert dialog.reason.isVisible()
@@ -181,9 +172,7 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
     click(watching.panels.banner.sign_in)
-    await until(lambda: open_dialog(watching) is not None)
-    dialog = open_dialog(watching)
-    assert dialog is not None
+    dialog = await opened(watching, ConnectDialog)
     assert (dialog.form.address.text(), dialog.form.username.text()) == ("http://127.0.0.1:8080", "admin")
     assert dialog.form.password.text() == ""
     dialog.reject()
@@ -268,13 +257,6 @@ def stop_all(live: FakeCluster) -> None:
         live.frame(node, "error", STOPPED)
     live.now_s += 2
     live.tick()
-
-
-def turn_wheel(widget: QWidget, notches: int) -> None:
-    at, buttons, keys = QPointF(widget.rect().center()), Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier
-    turn = QPoint(0, 120 * notches)
-    event = QWheelEvent(at, widget.mapToGlobal(at), QPoint(), turn, buttons, keys, Qt.ScrollPhase.NoScrollPhase, False)
-    QApplication.sendEvent(widget, event)
 
 
 @pytest.mark.slow
@@ -483,7 +465,7 @@ async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow
 
 async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow) -> None:
     click(window.start_page.connect_)
-    await until(lambda: open_dialog(window) is not None)
+    await opened(window, ConnectDialog)
     window.close()
     await window.shut_down()
     assert open_dialog(window) is None

@@ -9,24 +9,8 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
 from tests.qt.user import click
-from tests.support.fakes import NS, FakeCluster, SpyMonitor, show
+from tests.support.fakes import NS, FakeCluster, RecordingMonitor, show
 from tests.support.recordings import journal, written
-
-
-class RecordingMonitor(SpyMonitor):
-    """A monitor whose recording stands as the test says."""
-
-    status: RecordingStatus | None = None
-
-    @property
-    def recording(self) -> RecordingStatus | None:
-        """What the test says."""
-        return self.status
-
-    @property
-    def recording_path(self) -> Path | None:
-        """A path that is not read."""
-        return None if self.status is None else Path("/nowhere/demo.journal")
 
 
 def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:

@@ -4,9 +4,7 @@ import pytest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.wording.tile_text import TileValue
@@ -14,12 +12,6 @@ from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
 from tests.support.fakes import FakeCluster, show
-
-
-@pytest.fixture
-def view(qtbot: QtBot) -> ViewContext:
-    """Give a context that shows nothing."""
-    return ViewContext(DARK, TimeStyle.UTC)
 
 
 @pytest.fixture
@@ -65,9 +57,7 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     assert ("Uptime —" in first.tile.text) is (fault is Stop)
     for node in nodes.tiles:
         made.fake.sent_subscribe(node, frozenset())
-    for _second in range(42):
-        made.fake.now_s += 1
-        made.fake.tick()
+    made.fake.wait(42)
     show(view, made.fake.monitor)
     nodes.refresh()
     assert first.tile.state == ("was unreachable" if fault is Stop else "was partitioned")
@@ -77,9 +67,7 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
 def test_old_reports_show_the_last_known_role_and_their_age(
     nodes: NodeTiles, view: ViewContext, live: FakeCluster
 ) -> None:
-    for _second in range(42):
-        live.now_s += 1
-        live.tick()
+    live.wait(42)
     show(view, live.monitor)
     nodes.refresh()
     tile = nodes.tiles["node1"].tile

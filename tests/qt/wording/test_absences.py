@@ -45,8 +45,7 @@ def polled() -> RealCluster:
 
 def answer_pings(fake: FakeCluster, seconds: int) -> None:
     for _second in range(seconds):
-        fake.now_s += 1
-        fake.tick()
+        fake.wait(1)
         pong(fake, ONE)
 
 

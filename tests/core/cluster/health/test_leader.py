@@ -10,8 +10,7 @@ from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, p
 
 
 def test_own_leadership_claim_has_priority() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     driver.status("node2", term=5, leader="node3")
     assert driver.state.health.leader == "node3"
     driver.status("node1", "Leader", 5)
@@ -19,8 +18,7 @@ def test_own_leadership_claim_has_priority() -> None:
 
 
 def test_new_leader_can_be_a_node_without_a_status() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.real_status("node2", term=3)
     driver.real_status("node3", term=3)
@@ -34,8 +32,7 @@ def test_new_leader_can_be_a_node_without_a_status() -> None:
 
 @pytest.mark.parametrize("named", ["node4", ""])
 def test_follower_in_an_earlier_term_does_not_depose_the_leader(named: str) -> None:
-    driver = FoldDriver()
-    driver.live("node2", "node3")
+    driver = FoldDriver("node2", "node3")
     driver.status("node3", term=4, leader=named)
     driver.status("node2", term=5)
     assert driver.state.health.leader == "node1"
@@ -72,8 +69,7 @@ def go_status(driver: FoldDriver, state: str, last_contact_s: int) -> None:
 
 
 def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     go_status(driver, "Leader", START_S)
     driver.wait(3 * STATUS_PERIOD_S)
     go_status(driver, "Leader", START_S)
@@ -84,8 +80,7 @@ def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None
 
 
 def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> None:
-    driver = FoldDriver()
-    driver.live("localhost:8081")
+    driver = FoldDriver("localhost:8081")
     driver.status("localhost:8081", "Leader", node="node1")
     driver.phase("localhost:8081", Phase.BACKOFF, Cause.SERVER_CLOSED)
     events = driver.phase("localhost:8081", Phase.BACKOFF, Cause.REFUSED)
@@ -96,8 +91,7 @@ def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> N
 
 def test_leader_of_half_of_the_members_cannot_write() -> None:
     four, since_s = (*THREE, "node4"), START_S
-    driver = FoldDriver()
-    driver.live(*four)
+    driver = FoldDriver(*four)
     for term in range(2, 8):
         driver.wait(STATUS_PERIOD_S)
         driver.real_status("node1", "Leader", commit=100, members=four)
@@ -139,8 +133,7 @@ def test_leader_is_known_although_two_other_nodes_claim_one_id() -> None:
 
 
 def test_leader_in_the_status_of_a_candidate_is_ignored() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     driver.status("node2")
     driver.status("node2", "Candidate", 2, leader="node1")
     assert driver.state.health.leader is None
@@ -155,8 +148,7 @@ def test_leaders_in_different_terms_are_no_split_brain() -> None:
 
 
 def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
-    driver = FoldDriver()
-    driver.live("gw1:8443", "gw2:8443")
+    driver = FoldDriver("gw1:8443", "gw2:8443")
     driver.real_status("gw2:8443", node="node2")
     alone = driver.state
     driver.real_status("gw1:8443", "Leader", node="node1")

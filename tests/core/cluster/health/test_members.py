@@ -65,8 +65,7 @@ def test_removed_member_has_no_open_gaps() -> None:
 
 
 def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> None:
-    driver = FoldDriver()
-    driver.live("gw1:8443", "gw3:8443")
+    driver = FoldDriver("gw1:8443", "gw3:8443")
     driver.status("gw1:8443", "Leader", node="node1")
     driver.status("gw3:8443", node="node3")
     driver.phase("gw3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -76,8 +75,7 @@ def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> Non
 
 
 def test_member_known_only_to_the_last_leader_is_not_removed() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.real_status("node2", term=3)
     driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node9", "address": ""})
@@ -92,24 +90,21 @@ def test_member_known_only_to_the_last_leader_is_not_removed() -> None:
 
 
 def test_first_status_of_a_leader_adds_no_members() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     driver.real_status("node2")
     assert "peer_change" not in types(driver.real_status("node1", "Leader", members=(*THREE, "node4")))
     assert list(driver.state.nodes) == [*THREE, "node4"]
 
 
 def test_first_status_of_a_follower_does_not_change_the_leaders_member_list() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     driver.real_status("node1", "Leader")
     driver.real_status("node2", members=(*THREE, "node4"))
     assert list(driver.state.nodes) == list(THREE)
 
 
 def test_first_status_without_a_leader_adds_members() -> None:
-    driver = FoldDriver()
-    driver.live("node2", "node3")
+    driver = FoldDriver("node2", "node3")
     driver.real_status("node2", members=("node2", "node3"))
     assert "peer_change" not in types(driver.real_status("node3", members=("node3", "node4")))
     assert list(driver.state.nodes) == ["node2", "node3", "node4"]

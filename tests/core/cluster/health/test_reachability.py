@@ -23,8 +23,7 @@ def test_node_without_any_report_is_unreachable() -> None:
 @pytest.mark.parametrize("silent", [(), ("node5",), ("node4", "node5")])
 def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
     five, since_s = (*THREE, "node4", "node5"), START_S
-    driver = FoldDriver()
-    driver.live(*five)
+    driver = FoldDriver(*five)
     for _number in range(4):
         driver.wait(STATUS_PERIOD_S)
         now_s = driver.now_ns // NS
@@ -87,16 +86,14 @@ def test_gateway_without_any_message_does_not_affect_its_node() -> None:
 
 
 def test_node_stopped_before_its_first_status_has_the_name_of_its_connection() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node3")
+    driver = FoldDriver("node1", "node3")
     driver.status("node1", "Leader")
     driver.frame("node3", "error", STOPPED)
     assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
 def test_only_the_leader_reports_unreachable_peers() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     driver.beat(but=("node3",))
     driver.wait(1)
     for reporter in ("node2", "node1"):
@@ -173,8 +170,7 @@ def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
 
 
 def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.beat()
     driver.wait(1)
     driver.frame("node1", "error", STOPPED)

@@ -9,7 +9,7 @@ from helios_desktop.core.model.observation import Observation
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.test_fold_properties import play, recordings
 from tests.support.examples import examples
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
+from tests.support.fold_driver import NS, THREE, FoldDriver, latency, peer, played, three_live
 
 
 def health(driver: FoldDriver) -> dict[tuple[str, str], tuple[LinkHealth, str]]:
@@ -18,14 +18,6 @@ def health(driver: FoldDriver) -> dict[tuple[str, str], tuple[LinkHealth, str]]:
 
 def heard(driver: FoldDriver, node: str, p50: float) -> dict[str, object]:
     return peer(node, p50=p50) | {"last_contact_unix": driver.now_ns // NS}
-
-
-def played(path: Path, until_s: float) -> FoldDriver:
-    driver = FoldDriver()
-    for observation in captured(path):
-        if observation.received_ns <= (START_S + until_s) * NS:
-            driver.see(observation)
-    return driver
 
 
 def test_leader_has_a_link_to_each_member() -> None:
@@ -60,8 +52,7 @@ def test_link_without_response_is_broken() -> None:
 
 
 def test_links_of_a_leader_without_a_gateway_are_unknown() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     driver.status("node2")
     assert health(driver) == {
         ("node1", "node2"): (LinkHealth.UNKNOWN, "not reported"),
@@ -94,8 +85,7 @@ def test_links_connect_members_without_duplicates(recording: list[Observation]) 
 
 
 def test_members_without_a_leader_have_no_links() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     for node in THREE:
         driver.status(node, leader="")
     assert find_links(viewed(driver)) == ()

@@ -21,8 +21,7 @@ def lead(driver: FoldDriver, commit: int, last_log: int) -> Writes:
 
 
 def test_leader_without_writes_is_idle_and_healthy() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     verdicts = [lead(driver, 100, 100) for _status in range(12)]
     assert Writes.WORKING not in verdicts
     assert (verdicts[-1], driver.state.health.level) == (Writes.IDLE, Health.HEALTHY)
@@ -30,15 +29,13 @@ def test_leader_without_writes_is_idle_and_healthy() -> None:
 
 
 def test_rare_writes_do_not_flicker() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     verdicts = [lead(driver, 100 + number // 2, 100 + number // 2) for number in range(16)]
     assert set(verdicts[8:]) == {Writes.WORKING}  # after three pauses, their length is known
 
 
 def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     lead(driver, 90, 90)
     lead(driver, 100, 100)
     verdicts = [lead(driver, 100, 101) for _status in range(4)]
@@ -50,8 +47,7 @@ def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
 
 
 def test_waiting_entries_of_a_follower_prove_nothing() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     indices = {"last_log": 867, "last_log_term": 1, "commit_index": 41, "applied_index": 41}
     for _status in range(6):
         driver.real_status("node2", indices=indices)
@@ -126,8 +122,7 @@ def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_o
 
 
 def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     for role, term, commit in (("Candidate", 2, 100), ("Follower", 3, 100), ("Follower", 3, 101)):
         driver.real_status("node2", role, term, commit)
         driver.wait(5)
@@ -136,8 +131,7 @@ def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> N
 
 
 def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
-    driver = FoldDriver()
-    driver.live("node2", "node3")
+    driver = FoldDriver("node2", "node3")
     for second in range(0, 100, 5):
         for node in ("node2", "node3"):
             driver.real_status(node, term=1 + (second >= 70), commit=100 + min(second, 60) + max(0, second - 85))

@@ -1,10 +1,11 @@
-"""Series are contiguous, contain only finite numbers, and have breaks at gaps."""
+"""Series are contiguous, contain only finite numbers, and have breaks at gaps. Delays do not change a rate."""
 
 import math
 import random
 from typing import Any
 
 import msgspec
+import numpy as np
 import pytest
 from msgspec.structs import replace
 
@@ -20,12 +21,15 @@ from helios_desktop.core.cluster.history.series import (
     restore_series,
     split_samples,
 )
+from helios_desktop.core.cluster.history.trends import longest_gap_s
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from tests.core.cluster.ingest.test_connection_stats_resume import numbered_status
 from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
+from tests.support.polled_cluster import PolledCluster
 
 RATE = SeriesKey("commit_rate", "", "value")
 
@@ -162,8 +166,7 @@ def mixed(p50: float) -> dict[str, Any]:
 
 
 def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader")
     for votes in (2, 3, 3):
         driver.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
@@ -173,8 +176,7 @@ def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vo
 
 
 def test_mix_of_all_rpcs_has_its_own_series() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", **mixed(3.0))
     for p50 in (1.5, 1.6):
         driver.wait(1)
@@ -257,8 +259,7 @@ def test_new_leader_begins_a_new_segment() -> None:
 
 
 def test_values_of_a_follower_stand_in_without_a_leader() -> None:
-    driver = FoldDriver()
-    driver.live("node2")
+    driver = FoldDriver("node2")
     for commit in (100, 150):
         driver.status("node2", commit=commit)
         driver.wait(5)
@@ -334,8 +335,7 @@ def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() 
 
 
 def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for count in (100, 150):
         driver.wait(1)
         driver.status("node1")
@@ -366,8 +366,7 @@ def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick
 
 
 def test_number_of_metric_series_is_limited() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1")
     driver.wait(4)
     reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_METRICS + 9)}
@@ -377,8 +376,7 @@ def test_number_of_metric_series_is_limited() -> None:
 
 
 def test_counter_has_no_peak_when_its_node_is_back() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for wait_s, count in ((1, 0), (5, 100), (60, 1_300), (5, 1_400)):
         driver.wait(wait_s - 1)
         driver.status("node1")
@@ -396,3 +394,62 @@ def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
         driver.wait(wait_s)
         driver.beat(commit=commit)
     assert values(driver, RATE) == [20, 20, 0]
+
+
+def beat(driver: FoldDriver, number: int) -> None:
+    """Return the leader's status of this period. Ten entries per second are committed."""
+    numbered_status(driver, "node1", number + 1, number, state="Leader", commit_index=50 * number)
+
+
+def at_one_go(driver: FoldDriver, numbers: range) -> None:
+    """Receive them a tenth of a millisecond apart."""
+    for number in numbers:
+        driver.now_ns += 100_000
+        beat(driver, number)
+
+
+def highest_rate(driver: FoldDriver) -> float:
+    rates = driver.series.get(RATE)
+    assert rates is not None
+    return float(max(rates.values))
+
+
+def live_for_three_beats() -> FoldDriver:
+    driver = FoldDriver("node1")
+    for number in range(3):
+        beat(driver, number)
+        driver.wait(5)
+    return driver
+
+
+def test_replayed_statuses_give_no_commit_rate() -> None:
+    driver = live_for_three_beats()
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(25)
+    driver.live("node1")
+    driver.text("node1", PING_FRAME, Kind.SENT)
+    at_one_go(driver, range(3, 8))
+    assert highest_rate(driver) == 10.0
+
+
+def test_delayed_statuses_give_no_commit_rate() -> None:
+    driver = live_for_three_beats()
+    driver.wait(25)
+    at_one_go(driver, range(3, 8))
+    assert highest_rate(driver) == 10.0
+
+
+def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
+    times_s = np.arange(10.0)
+    assert (longest_gap_s(times_s, 5, 11), longest_gap_s(times_s, 5, 29)) == (0, 20)
+
+
+def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:
+    cluster = PolledCluster(calm_s=3, connecting="a")
+    cluster.connect("a")
+    cluster.run(8)
+    cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.run(3)
+    series = cluster.series.get(RATE)
+    assert series is not None
+    assert len(series.breaks_s) == 2, "a follower, the leader, and a follower again"

@@ -19,8 +19,7 @@ from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_li
 
 
 def test_each_message_is_one_event() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for message_type in ("pong", "custom_metrics", "brand_new"):
         (event,) = driver.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
         assert (event.type, event.timestamp, event.observer) == (message_type, "2024-01-15T10:30:00Z", "node1")
@@ -28,8 +27,7 @@ def test_each_message_is_one_event() -> None:
 
 
 def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     for text in ("not json", '{"type":"status","data":5}'):
         (event,) = driver.text("node1", text)
         assert event.type == "malformed"
@@ -87,8 +85,7 @@ def test_oldest_ended_gap_is_dropped() -> None:
 
 
 def test_pong_gives_round_trip_and_clock_offset() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.now_ns += 4_000_000
     stamp = format_timestamp(driver.now_ns - 2_000_000 + 7_000_000)
@@ -101,8 +98,7 @@ def test_pong_gives_round_trip_and_clock_offset() -> None:
 
 
 def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
@@ -111,16 +107,14 @@ def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
 
 
 def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.text("node1", '{"type":"pong","timestamp":"noon"}')
     assert (driver.observer("node1").traffic.rtt_ns, driver.observer("node1").traffic.clock_offset_ns) == (0, None)
 
 
 def test_message_rate_covers_the_last_ten_seconds() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.wait(1)
     for _ in range(20):
         driver.frame("node1", "custom_metrics", {})
@@ -144,8 +138,7 @@ def test_message_rate_covers_the_last_ten_seconds() -> None:
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     driver.status("node1")
     assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
@@ -162,8 +155,7 @@ def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
 
 
 def test_unchanged_subscription_keeps_topics_confirmed() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.status("node1")
     before = driver.observer("node1").traffic.topics[Topic.STATUS]
     driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
@@ -194,8 +186,7 @@ def test_topics_turned_on_together_each_end_their_gap() -> None:
 
 
 def test_missing_message_is_a_gap_of_unknown_size() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=5)
     since_ns = driver.now_ns
@@ -210,8 +201,7 @@ def test_missing_message_is_a_gap_of_unknown_size() -> None:
 
 @pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
 def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.text("node1", sent, Kind.SENT)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
@@ -219,8 +209,7 @@ def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
 
 
 def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.frame("node1", "custom_metrics", {}, boot="b", seq=2, prev=1)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)

@@ -106,8 +106,7 @@ def test_polling_ends_the_gap() -> None:
 
 
 def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     numbered_status(driver, "node1", 5, 0)
     for seq in (6, 7):
         driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -120,8 +119,7 @@ def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
 
 
 def test_view_after_catching_up_is_updated_with_the_pong() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     numbered_status(driver, "node1", 5, 0)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
@@ -143,8 +141,7 @@ def test_checkpoint_before_the_first_message_is_restored() -> None:
 
 
 def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
     driver.frame("node1", "pong", None, boot="a", seq=5, prev=0)
     off_ns = driver.now_ns
@@ -160,8 +157,7 @@ def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
 
 
 def test_dropped_messages_are_a_gap_with_their_number() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     send(driver, 5, 0)
     since_ns = driver.now_ns
     driver.wait(2)
@@ -175,8 +171,7 @@ def test_dropped_messages_are_a_gap_with_their_number() -> None:
 
 
 def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     send(driver, 5, 0)
     _, gap = driver.frame("node1", "error", {"error": "x", "lost": 1}, boot="a", seq=7, prev=5)
     assert isinstance(gap.body, Gap)
@@ -185,30 +180,26 @@ def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
 
 @pytest.mark.parametrize("lost", [None, 0, -1, "17", True, 1.5, []])
 def test_error_without_a_lost_count_is_no_gap(lost: Any) -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     send(driver, 5, 0)
     assert types(driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=7, prev=5)) == ["error"]
 
 
 @pytest.mark.parametrize("lost", [None, 0, -1])
 def test_gap_before_an_error_without_a_count_has_unknown_size(lost: int | None) -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     send(driver, 5, 0)
     _, gap = driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=9, prev=7)
     assert gap.body == Gap("node1", "lost", driver.now_ns, driver.now_ns)
 
 
 def test_lost_count_without_sequence_numbers_is_ignored() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     assert types(driver.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
 
 
 def test_replayed_status_is_no_evidence_for_the_present() -> None:
-    driver = FoldDriver()
-    driver.live("node1", "node2")
+    driver = FoldDriver("node1", "node2")
     numbered_status(driver, "node1", 5, 0)
     numbered_status(driver, "node2", 5, 0)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
@@ -241,8 +232,7 @@ steps = st.lists(
 
 @given(steps)
 def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     boot, seq = 0, 1
     expected: list[tuple[str, int | None]] = []
     send(driver, seq, 0, "0")
@@ -281,8 +271,7 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
 
 
 def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
-    driver = FoldDriver()
-    driver.live("node1")
+    driver = FoldDriver("node1")
     text = json.dumps({"type": "error", "data": {"error": "x", "lost": 3}})
     (event,) = driver.text("node1", text)
     assert json.loads(event.observation.text)["data"]["lost"] == 3
@@ -290,8 +279,7 @@ def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
 
 
 def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     for seq, node in enumerate(THREE, 1):
         numbered_status(driver, node, seq, 0, state="Leader" if node == "node1" else "Follower")
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)

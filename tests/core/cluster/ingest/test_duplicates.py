@@ -15,8 +15,7 @@ UNREADABLE: dict[str, object] = {"type": 7}
 
 
 def real() -> FoldDriver:
-    driver = FoldDriver()
-    driver.live(*THREE)
+    driver = FoldDriver(*THREE)
     driver.real_status("node1", "Leader", 5)
     driver.real_status("node2", term=5)
     driver.wait(5)

@@ -19,8 +19,7 @@ AFTER: dict[str, Any] = {
 
 
 def two_live() -> FoldDriver:
-    driver = FoldDriver()
-    driver.live("gw1", "gw2")
+    driver = FoldDriver("gw1", "gw2")
     for gateway in ("gw1", "gw2"):
         driver.real_status(gateway, node="node1", **BEFORE)
     return driver
@@ -75,8 +74,7 @@ def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:
 
 @pytest.mark.parametrize("beats", [7, 8])
 def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
-    driver = FoldDriver()
-    driver.live("gw1", "gw2")
+    driver = FoldDriver("gw1", "gw2")
     for beat in range(beats):
         driver.wait(2.5)
         driver.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
@@ -84,8 +82,7 @@ def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
 
 
 def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
-    driver = FoldDriver()
-    driver.live("gw1", "gw2")
+    driver = FoldDriver("gw1", "gw2")
     for _beat in range(6):
         for gateway, role in (("gw1", "Leader"), ("gw2", "Follower")):
             driver.wait(2.5)

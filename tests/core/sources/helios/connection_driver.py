@@ -1,6 +1,7 @@
 """A connection under test, with a clock that the test controls."""
 
 import random
+from typing import Any
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.model.timestamps import NS
@@ -129,3 +130,17 @@ class ConnectionDriver:
     def last(self) -> ConnectionChange:
         """Return the last announced change."""
         return self.changes[-1]
+
+
+def connecting(**options: Any) -> ConnectionDriver:
+    """Return a connection that the user has just started."""
+    driver = ConnectionDriver(**options)
+    driver.give(Connect())
+    return driver
+
+
+def live(**options: Any) -> ConnectionDriver:
+    """Return a connection that has received its first frame."""
+    driver = ConnectionDriver(**options)
+    driver.go_live()
+    return driver

@@ -68,8 +68,8 @@ class SmallGateway:
     swallows: the REST paths that get no response
     """
 
-    def __init__(self) -> None:
-        self.hold: Hold = hold_politely
+    def __init__(self, hold: Hold = hold_politely) -> None:
+        self.hold = hold
         self.login_path = "/api/v1/auth/login"
         self.login_answers: deque[tuple[int, str]] = deque()
         self.socket_answers: deque[tuple[int, str]] = deque()

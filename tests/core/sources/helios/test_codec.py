@@ -2,7 +2,6 @@
 
 import json
 from pathlib import Path
-from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -29,94 +28,48 @@ from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
+from tests.support.guide_server import EXAMPLES, TIMESTAMP, message_text
 
-GUIDE: list[tuple[str, dict[str, Any], Body]] = [
-    (
-        "status",
-        {
-            "node_id": "node1",
-            "state": "Leader",
-            "term": 5,
-            "commit_index": 1000,
-            "last_applied": 1000,
-            "leader": "node1",
-            "peers": ["node2", "node3"],
-        },
-        Status("node1", "Leader", 5, 1000, 1000, "node1", ("node2", "node3")),
-    ),
-    (
-        "state_change",
-        {"old_state": "Follower", "new_state": "Leader", "term": 6},
-        StateChange("Follower", "Leader", 6),
-    ),
-    (
-        "peer_change",
-        {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"},
-        PeerChange("node4", "added", "localhost:8004"),
-    ),
-    (
-        "latency",
-        {
-            "aggregated": {
-                "append_entries": {"count": 1000, "avg_value_ms": 2.5, "min_value_ms": 1.0, "max_value_ms": 10.0}
-            }
-        },
-        Latency(aggregated={"append_entries": Stats(1000, 2.5, 1.0, 10.0)}),
-    ),
-    (
-        "uptime",
-        {"current_uptime": "24h30m0s", "total_sessions": 5, "total_uptime": "120h15m30s"},
-        Uptime("24h30m0s", 5, "120h15m30s"),
-    ),
-    (
-        "snapshot",
-        {"index": 1000, "term": 5, "size_bytes": 1048576, "duration_ms": 150},
-        Snapshot(1000, 5, 1048576, 150),
-    ),
-    (
-        "custom_metrics",
-        {"request_count": {"type": "counter", "help": "Total number of requests", "value": 1500}},
-        CustomMetrics({"request_count": Metric("counter", 1500, "Total number of requests")}),
-    ),
-    (
-        "error",
-        {"error": "Failed to retrieve cluster status"},
-        ServerError("Failed to retrieve cluster status"),
-    ),
-]
+BODIES: dict[str, Body] = {
+    "status": Status("node1", "Leader", 5, 1000, 1000, "node1", ("node2", "node3")),
+    "state_change": StateChange("Follower", "Leader", 6),
+    "peer_change": PeerChange("node4", "added", "localhost:8004"),
+    "latency": Latency(aggregated={"append_entries": Stats(1000, 2.5, 1.0, 10.0)}),
+    "uptime": Uptime("24h30m0s", 5, "120h15m30s"),
+    "snapshot": Snapshot(1000, 5, 1048576, 150),
+    "custom_metrics": CustomMetrics({"request_count": Metric("counter", 1500, "Total number of requests")}),
+    "error": ServerError("Failed to retrieve cluster status"),
+}
+"""What the examples of the guide are decoded to."""
 
 
-def frame(message_type: str, data: object) -> str:
-    return json.dumps({"type": message_type, "timestamp": "2024-01-15T10:30:00Z", "data": data})
+@pytest.mark.parametrize("message_type", EXAMPLES)
+def test_documented_message_is_decoded_to_its_type(message_type: str) -> None:
+    message = decode(message_text(message_type, EXAMPLES[message_type]))
+    assert (message.type, message.timestamp, message.body) == (message_type, TIMESTAMP, BODIES[message_type])
 
 
-@pytest.mark.parametrize(("message_type", "data", "body"), GUIDE, ids=[kind for kind, _, _ in GUIDE])
-def test_documented_message_is_decoded_to_its_type(message_type: str, data: dict[str, Any], body: Body) -> None:
-    message = decode(frame(message_type, data))
-    assert (message.type, message.timestamp, message.body) == (message_type, "2024-01-15T10:30:00Z", body)
-
-
-@pytest.mark.parametrize(("message_type", "data", "body"), GUIDE[:-2], ids=[kind for kind, _, _ in GUIDE[:-2]])
-def test_bodies_are_encoded_with_the_documented_keys(message_type: str, data: dict[str, Any], body: Body) -> None:
-    assert json.loads(encode(body)) == data
+@pytest.mark.parametrize("message_type", ["status", "state_change", "peer_change", "latency", "uptime", "snapshot"])
+def test_bodies_are_encoded_with_the_documented_keys(message_type: str) -> None:
+    assert json.loads(encode(BODIES[message_type])) == EXAMPLES[message_type]
 
 
 def test_only_a_damaged_message_is_decoded_part_by_part() -> None:
     with patch.object(PartialDecoder, "_read", autospec=True, side_effect=PartialDecoder._read) as slow_path:
-        for message_type, data, _body in GUIDE:
-            decode(frame(message_type, data))
+        for message_type, data in EXAMPLES.items():
+            decode(message_text(message_type, data))
         slow_path.assert_not_called()
         assert decode('{"type": "pong", "seq": "first"}').unread == ("message.seq",)
         slow_path.assert_called()
 
 
 def test_documented_message_types_are_known() -> None:
-    unknown = [kind for kind in SERVER_MESSAGE_TYPES if isinstance(decode(frame(kind, {})).body, Unknown)]
+    unknown = [kind for kind in SERVER_MESSAGE_TYPES if isinstance(decode(message_text(kind, {})).body, Unknown)]
     assert unknown == []
 
 
 def test_status_update_is_decoded_as_a_status() -> None:
-    assert decode(frame("status_update", GUIDE[0][1])).body == GUIDE[0][2]
+    assert decode(message_text("status_update", EXAMPLES["status"])).body == BODIES["status"]
 
 
 def test_pong_needs_no_data() -> None:
@@ -179,7 +132,7 @@ def test_invalid_json_is_malformed_and_keeps_its_text(text: str) -> None:
     ],
 )
 def test_malformed_body_keeps_type_timestamp_and_text(message_type: str, data: object) -> None:
-    text = frame(message_type, data)
+    text = message_text(message_type, data)
     message = decode(text)
     assert (message.type, message.timestamp) == (message_type, "2024-01-15T10:30:00Z")
     assert isinstance(message.body, Malformed)

@@ -16,6 +16,7 @@ from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import DecodedFrame, Malformed, Status
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
+from tests.support import guide_server
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.examples import IS_FUZZING
@@ -24,15 +25,6 @@ EXAMPLES: Final = 30_000 if IS_FUZZING else 200
 CAPTURES: Final = Path(__file__).parents[3] / "fixtures" / "captures"
 BODIES: Final = sorted(set(BODY_TYPES.values()))
 
-GUIDE_STATUS: Final = {
-    "node_id": "node1",
-    "state": "Leader",
-    "term": 5,
-    "commit_index": 1000,
-    "last_applied": 1000,
-    "leader": "node1",
-    "peers": ["node2", "node3"],
-}
 OUR_LATENCY: Final = {
     "aggregated": {"append_entries": {"count": 1, "avg_value_ms": 2.5, "min_value_ms": 1.0, "max_value_ms": 10.0}},
     "peers": {"node2": {"peer_id": "node2", "aggregated": {"count": 0}}},
@@ -53,7 +45,7 @@ FRAMES: Final = [
     *unlike_ones(captured_frames(CAPTURES)),
     *(
         json.dumps({"type": kind, "timestamp": "2024-01-15T10:30:00Z", "boot": "b", "seq": 2, "prev": 1, "data": data})
-        for kind, data in (("status", GUIDE_STATUS), ("latency", OUR_LATENCY))
+        for kind, data in (("status", guide_server.EXAMPLES["status"]), ("latency", OUR_LATENCY))
     ),
 ]
 

@@ -28,7 +28,7 @@ from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscrib
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver
+from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 
 def test_connection_is_live_after_login_subscription_and_first_frame() -> None:
@@ -52,8 +52,7 @@ def test_repr_of_effects_contains_no_secret() -> None:
 
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.NOT_FOUND, Cause.NOT_HELIOS])
 def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose_for_good(cause)
     assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, cause)
 
@@ -68,8 +67,7 @@ def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
     ],
 )
 def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause: Cause, phase: Phase) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.lose()
     driver.wake()
     driver.lose_for_good(cause)
@@ -81,8 +79,7 @@ def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause
     [Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.UNREACHABLE, Cause.TIMEOUT, Cause.SERVER_ERROR, Cause.SERVER_CLOSED],
 )
 def test_temporary_connection_errors_are_retried(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose_for_good(cause)
     assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, cause, 1)
     assert driver.last.retry_at_ns == driver.connection.deadline_ns
@@ -99,8 +96,7 @@ def test_backoff_is_exponential_with_jitter_and_a_maximum() -> None:
     first_s: list[float] = []
     late_s: list[float] = []
     for seed in range(200):
-        driver = ConnectionDriver(token="given", seed=seed)
-        driver.give(Connect())
+        driver = connecting(token="given", seed=seed)
         for attempt in range(12):
             driver.lose(Cause.REFUSED)
             assert driver.last.attempt == attempt + 1
@@ -137,8 +133,7 @@ def test_attempts_restart_after_disconnect_but_not_after_skipping_the_backoff() 
 
 
 def test_rejection_counts_as_a_failed_attempt() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     for attempt in (1, 2):
         driver.lose_for_good(Cause.REFUSED)
         assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, attempt)
@@ -149,8 +144,7 @@ def test_rejection_counts_as_a_failed_attempt() -> None:
 
 @pytest.mark.parametrize(("lived_s", "attempt"), [(STABLE_S - 1, 4), (STABLE_S, 1)])
 def test_attempts_restart_only_after_a_stable_connection(lived_s: float, attempt: int) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     for _ in range(3):
         driver.lose(Cause.REFUSED)
         driver.wake()
@@ -162,23 +156,20 @@ def test_attempts_restart_only_after_a_stable_connection(lived_s: float, attempt
 
 
 def test_reconnect_now_skips_the_backoff() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose(Cause.REFUSED)
     assert driver.give(Connect()) == [OpenSocket(2, "given")]
     assert driver.give(Connect()) == []
 
 
 def test_reconnect_now_retries_a_rejected_login() -> None:
-    driver = ConnectionDriver()
-    driver.give(Connect())
+    driver = connecting()
     driver.give(LoginFailed(1, Failure(Cause.BAD_CREDENTIALS)))
     assert driver.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
 
 
 def test_disconnect_cancels_a_login() -> None:
-    driver = ConnectionDriver()
-    driver.give(Connect())
+    driver = connecting()
     assert driver.give(Disconnect()) == [CancelLogin(1)]
     assert driver.give(TokenReceived(1, LoginAnswer("late"))) == []
     assert driver.last.phase is Phase.CLOSED
@@ -186,16 +177,14 @@ def test_disconnect_cancels_a_login() -> None:
 
 
 def test_socket_with_a_message_is_closed_immediately() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     assert driver.give(Disconnect()) == [CloseSocket(1)]
     assert driver.connection.deadline_ns is None
     assert not driver.connection.accept_frame(1, driver.now_ns)
 
 
 def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1))
     assert driver.give(Disconnect(), after_s=0.1) == []
     assert driver.last.phase is Phase.CLOSED
@@ -203,16 +192,14 @@ def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
     assert driver.now_ns == START_NS + int(MIN_SOCKET_AGE_S * NS)
     assert driver.give(FirstFrame(1)) == []
 
-    other = ConnectionDriver(token="given")
-    other.give(Connect())
+    other = connecting(token="given")
     other.give(SocketOpened(1))
     other.give(Disconnect())
     assert other.give(FirstFrame(1), after_s=0.1) == [CloseSocket(1)]
 
 
 def test_socket_that_opens_after_disconnect_is_closed_after_its_minimum_age() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     assert driver.give(Disconnect()) == []
     assert driver.give(SocketOpened(1), after_s=3) == []
     assert driver.wake() == [CloseSocket(1)]
@@ -220,8 +207,7 @@ def test_socket_that_opens_after_disconnect_is_closed_after_its_minimum_age() ->
 
 
 def test_next_socket_opens_after_the_previous_one_has_closed() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.give(Disconnect())
     assert driver.give(Connect()) == []
     assert driver.last.phase is Phase.CONNECTING
@@ -229,8 +215,7 @@ def test_next_socket_opens_after_the_previous_one_has_closed() -> None:
 
 
 def test_late_inputs_of_an_older_socket_are_ignored() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.lose()
     driver.wake()
     count = len(driver.changes)

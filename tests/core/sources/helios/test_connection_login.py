@@ -19,7 +19,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.failures import Failure
-from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver
+from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 
 def test_given_token_is_used_without_login() -> None:
@@ -28,8 +28,7 @@ def test_given_token_is_used_without_login() -> None:
 
 
 def test_rejected_token_without_login_needs_the_user() -> None:
-    driver = ConnectionDriver(token="given", has_login=False)
-    driver.give(Connect())
+    driver = connecting(token="given", has_login=False)
     assert driver.lose(Cause.BAD_CREDENTIALS) == []
     assert (driver.last.phase, driver.last.cause, driver.last.detail) == (
         Phase.REJECTED, Cause.BAD_CREDENTIALS, "said so",
@@ -38,8 +37,7 @@ def test_rejected_token_without_login_needs_the_user() -> None:
 
 
 def test_rejected_token_is_replaced_by_one_login() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.give(Connect())
+    driver = connecting(token="given", has_login=True)
     assert driver.lose(Cause.BAD_CREDENTIALS) == [LogIn(1, LOGIN_PATHS[0])]
     assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
     assert driver.lose(Cause.BAD_CREDENTIALS) == []
@@ -47,8 +45,7 @@ def test_rejected_token_is_replaced_by_one_login() -> None:
 
 
 def test_login_is_retried_again_after_the_connection_was_live() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.give(Connect())
+    driver = connecting(token="given", has_login=True)
     driver.lose(Cause.BAD_CREDENTIALS)
     driver.give(TokenReceived(1, LoginAnswer("fresh")))
     driver.open()
@@ -58,15 +55,13 @@ def test_login_is_retried_again_after_the_connection_was_live() -> None:
 
 
 def test_rejected_login_is_not_retried() -> None:
-    driver = ConnectionDriver()
-    driver.give(Connect())
+    driver = connecting()
     assert driver.give(LoginFailed(1, Failure(Cause.BAD_CREDENTIALS))) == []
     assert driver.last.phase is Phase.REJECTED
 
 
 def test_missing_login_path_is_followed_by_the_next_one() -> None:
-    driver = ConnectionDriver()
-    driver.give(Connect())
+    driver = connecting()
     assert driver.give(LoginFailed(1, Failure(Cause.NOT_FOUND))) == [LogIn(2, LOGIN_PATHS[1])]
     assert driver.last.login_path == ""
     driver.give(TokenReceived(2, LoginAnswer("t")))
@@ -76,8 +71,7 @@ def test_missing_login_path_is_followed_by_the_next_one() -> None:
 
 @pytest.mark.parametrize("refusal", [Cause.NOT_FOUND, Cause.BAD_CREDENTIALS])
 def test_gateway_without_login_path_is_tried_without_a_token(refusal: Cause) -> None:
-    driver = ConnectionDriver()
-    driver.give(Connect())
+    driver = connecting()
     driver.give(LoginFailed(1, Failure(Cause.NOT_FOUND)))
     assert driver.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == [OpenSocket(1, "")]
     assert driver.lose(refusal) == []
@@ -85,8 +79,7 @@ def test_gateway_without_login_path_is_tried_without_a_token(refusal: Cause) -> 
 
 
 def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     effects: list[Effect] = []
     while not any(isinstance(effect, Refresh) for effect in effects):
         driver.connection.accept_frame(1, driver.now_ns)
@@ -97,24 +90,24 @@ def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
     assert (driver.last.phase, driver.last.token_expires_at_ns) == (Phase.LIVE, driver.now_ns + 900 * NS)
 
 
-def live_until_renewal(driver: ConnectionDriver) -> None:
-    driver.go_live()
+def renewing() -> ConnectionDriver:
+    """Return a live connection that has just asked for a new token."""
+    driver = live()
     while not any(isinstance(effect, Refresh) for effect in driver.wake()):
         driver.connection.accept_frame(1, driver.now_ns)
     driver.connection.accept_frame(1, driver.now_ns)
+    return driver
 
 
 def test_cancelled_refresh_is_followed_by_a_login() -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     assert CancelLogin(2) in driver.give(Disconnect())
     driver.now_ns += 60 * NS
     assert driver.give(Connect()) == [LogIn(3, LOGIN_PATHS[0])]
 
 
 def test_rejected_refresh_is_followed_by_a_login() -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     assert driver.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == [LogIn(3, LOGIN_PATHS[0])]
     assert driver.connection.phase is Phase.LIVE
 
@@ -131,8 +124,7 @@ def test_rejected_refresh_is_followed_by_a_login() -> None:
     ],
 )
 def test_failed_token_renewal_is_retried_while_connected(cause: Cause, again: Effect) -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     assert driver.give(LoginFailed(2, Failure(cause))) == []
     assert again not in driver.live_for(29)
     assert again in driver.live_for(1)
@@ -140,8 +132,7 @@ def test_failed_token_renewal_is_retried_while_connected(cause: Cause, again: Ef
 
 
 def test_rejected_token_renewal_is_not_retried_while_connected() -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     driver.give(LoginFailed(2, Failure(Cause.BAD_CREDENTIALS)))
     driver.give(LoginFailed(3, Failure(Cause.BAD_CREDENTIALS)))
     for _ in range(100):
@@ -150,8 +141,7 @@ def test_rejected_token_renewal_is_not_retried_while_connected() -> None:
 
 
 def test_token_that_expires_soon_is_renewed_before_a_reconnect() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.now_ns += 850 * NS
     driver.lose()
     assert driver.wake() == [Refresh(2, "refresh")]
@@ -160,8 +150,7 @@ def test_token_that_expires_soon_is_renewed_before_a_reconnect() -> None:
 
 
 def test_reconnect_waits_for_a_token_renewal_in_progress() -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     driver.now_ns += 40 * NS
     driver.lose()
     assert driver.wake() == []
@@ -186,15 +175,13 @@ def test_custom_login_path_is_tried_before_the_known_ones() -> None:
 
 
 def test_token_refresh_keeps_the_login_path() -> None:
-    driver = ConnectionDriver()
-    live_until_renewal(driver)
+    driver = renewing()
     driver.give(TokenReceived(2, LoginAnswer("t2")))
     assert driver.last.login_path == LOGIN_PATHS[0]
 
 
 def test_token_is_refreshed_before_a_reconnect() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(30)
     driver.lose()
     assert driver.wake() == [Refresh(2, "refresh")]
@@ -206,8 +193,7 @@ def test_token_is_refreshed_before_a_reconnect() -> None:
     "cause", [Cause.NOT_FOUND, Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.NOT_HELIOS, Cause.SERVER_ERROR]
 )
 def test_token_is_renewed_by_login_if_the_gateway_has_no_refresh(cause: Cause) -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(30)
     driver.lose()
     driver.wake()
@@ -220,31 +206,27 @@ def test_token_is_renewed_by_login_if_the_gateway_has_no_refresh(cause: Cause) -
 
 
 def test_fresh_token_is_not_renewed_before_a_reconnect() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(20)
     driver.lose()
     assert driver.wake() == [OpenSocket(2, "token")]
 
 
 def test_given_token_is_renewed_before_a_reconnect_if_the_user_can_log_in() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.go_live()
+    driver = live(token="given", has_login=True)
     driver.lose()
     assert driver.wake() == [LogIn(1, LOGIN_PATHS[0])]
 
 
 def test_given_token_without_login_is_used_for_every_reconnect() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.live_for(3600)
     driver.lose()
     assert driver.wake() == [OpenSocket(2, "given")]
 
 
 def test_token_is_renewed_when_connecting_after_disconnect() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(30)
     driver.give(Disconnect())
     assert driver.give(Connect()) == [Refresh(2, "refresh")]
@@ -252,8 +234,7 @@ def test_token_is_renewed_when_connecting_after_disconnect() -> None:
 
 @pytest.mark.parametrize("cause", [Cause.BAD_CREDENTIALS, Cause.SERVER_ERROR])
 def test_rejected_precautionary_renewal_does_not_prevent_a_reconnect(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.go_live()
+    driver = live(token="given", has_login=True)
     driver.lose()
     driver.wake()
     assert driver.give(LoginFailed(1, Failure(cause))) == [OpenSocket(2, "given")]
@@ -261,8 +242,7 @@ def test_rejected_precautionary_renewal_does_not_prevent_a_reconnect(cause: Caus
 
 
 def test_refused_password_is_not_sent_repeatedly_while_the_token_is_valid() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.go_live()
+    driver = live(token="given", has_login=True)
     driver.lose()
     driver.wake()
     driver.give(LoginFailed(1, Failure(Cause.BAD_CREDENTIALS)))
@@ -273,8 +253,7 @@ def test_refused_password_is_not_sent_repeatedly_while_the_token_is_valid() -> N
 
 
 def test_token_renewal_without_response_is_a_failed_attempt() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.go_live()
+    driver = live(token="given", has_login=True)
     driver.lose()
     driver.wake()
     assert driver.give(LoginFailed(1, Failure(Cause.REFUSED))) == []

@@ -38,7 +38,7 @@ from helios_desktop.core.sources.helios.timers import (
     REFUSED_PAUSE_S,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver
+from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 STATUS: Final = RestCall.STATUS
 LATENCY: Final = frozenset({RestCall.LATENCY})
@@ -76,8 +76,7 @@ def test_rest_is_not_polled_before_the_connection_is_live() -> None:
 
 
 def test_resource_is_polled_immediately_and_then_at_its_interval() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     assert driver.give(Poll(LATENCY)) == [StartRead(1, RestCall.LATENCY, "given")]
     assert driver.give(ReadEnded(1, 200), after_s=0.2) == []
     assert reads_of(driver.live_for(4.7)) == []
@@ -85,8 +84,7 @@ def test_resource_is_polled_immediately_and_then_at_its_interval() -> None:
 
 
 def test_polling_stops_when_it_is_no_longer_requested() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.give(Poll(LATENCY))
     driver.give(ReadEnded(1, 200))
     driver.give(Poll(frozenset()))
@@ -154,8 +152,7 @@ def test_unauthorized_rest_request_renews_the_token_again_after_a_reconnect() ->
 
 
 def test_unauthorized_rest_request_with_the_previous_token_is_ignored() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(838)
     effects = driver.give(Poll(LATENCY))
     assert effects == [StartRead(1, RestCall.LATENCY, "token")]
@@ -254,8 +251,7 @@ def test_hanging_rest_request_delays_others_until_its_timeout() -> None:
     "cause", [Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE]
 )
 def test_status_is_polled_over_rest_if_the_websocket_is_blocked(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     assert driver.lose(cause, "as the proxy says") == [StartRead(1, STATUS, "given")]
     assert driver.last.phase is Phase.CONNECTING
     assert driver.give(ReadEnded(1, 200)) == []
@@ -268,22 +264,19 @@ def test_status_is_polled_over_rest_if_the_websocket_is_blocked(cause: Cause) ->
     "cause", [Cause.REFUSED, Cause.UNKNOWN_HOST, Cause.TLS, Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS]
 )
 def test_connection_errors_without_a_proxy_are_not_diagnosed_over_rest(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     assert driver.lose(cause) == []
     assert driver.last.cause is cause
 
 
 def test_blocked_websocket_is_not_diagnosed_without_a_token() -> None:
-    driver = ConnectionDriver(has_login=False)
-    driver.give(Connect())
+    driver = connecting(has_login=False)
     assert driver.lose(Cause.NOT_HELIOS) == []
     assert driver.last.phase is Phase.REJECTED
 
 
 def test_websocket_that_was_open_is_not_considered_blocked() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1))
     assert driver.lose(Cause.SERVER_ERROR) == []
     assert driver.last.phase is Phase.BACKOFF
@@ -292,8 +285,7 @@ def test_websocket_that_was_open_is_not_considered_blocked() -> None:
 @pytest.mark.parametrize("answer", [None, NOT_THERE, BROKEN])
 @pytest.mark.parametrize(("cause", "phase"), [(Cause.NOT_FOUND, Phase.REJECTED), (Cause.SERVER_ERROR, Phase.BACKOFF)])
 def test_websocket_failure_is_reported_if_rest_fails_too(answer: Failure | None, cause: Cause, phase: Phase) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose(cause, "404 Node not found: node9")
     status = None if answer is None else int(answer.detail[:3])
     driver.give(ReadEnded(1, status, answer or Failure(Cause.REFUSED)))
@@ -301,8 +293,7 @@ def test_websocket_failure_is_reported_if_rest_fails_too(answer: Failure | None,
 
 
 def test_gateway_without_raft_is_reported_and_retried() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose(Cause.NOT_HELIOS)
     driver.give(ReadEnded(1, 503, NO_RAFT))
     assert (driver.last.phase, driver.last.cause, driver.last.detail) == (
@@ -311,8 +302,7 @@ def test_gateway_without_raft_is_reported_and_retried() -> None:
 
 
 def test_rate_limited_diagnosis_is_retried_after_the_pause() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose(Cause.NOT_HELIOS)
     driver.give(ReadEnded(1, 429, LIMITED))
     limited_ns = driver.now_ns
@@ -325,8 +315,7 @@ def test_rate_limited_diagnosis_is_retried_after_the_pause() -> None:
 
 
 def test_unauthorized_diagnosis_is_followed_by_one_login() -> None:
-    driver = ConnectionDriver(token="given", has_login=True)
-    driver.give(Connect())
+    driver = connecting(token="given", has_login=True)
     driver.lose(Cause.NOT_HELIOS)
     assert driver.give(ReadEnded(1, 401, REFUSED)) == [LogIn(1, LOGIN_PATHS[0])]
     assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
@@ -337,8 +326,7 @@ def test_unauthorized_diagnosis_is_followed_by_one_login() -> None:
 
 
 def test_disconnect_cancels_the_diagnosis() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.lose(Cause.NOT_HELIOS)
     assert driver.give(Disconnect()) == [CancelRead(1)]
     assert driver.give(ReadEnded(1, 200)) == []
@@ -416,8 +404,7 @@ def test_failed_polls_are_reset_when_polling_starts_again() -> None:
 
 
 def test_attempts_restart_after_stable_polling() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     for _ in range(3):
         driver.lose(Cause.REFUSED)
         driver.wake()

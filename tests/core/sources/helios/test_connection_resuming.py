@@ -26,7 +26,7 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from tests.core.sources.helios.connection_driver import ConnectionDriver
+from tests.core.sources.helios.connection_driver import ConnectionDriver, live
 
 PLACE = ResumeCursor("0123456789abcdef", 42)
 
@@ -86,8 +86,7 @@ def test_next_socket_resumes_after_the_last_message() -> None:
 
 
 def test_socket_without_messages_keeps_the_resume_cursor() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     end(driver, last=PLACE)
     driver.wake()
     end(driver, Cause.REFUSED)
@@ -95,8 +94,7 @@ def test_socket_without_messages_keeps_the_resume_cursor() -> None:
 
 
 def test_resume_cursor_is_dropped_if_the_next_gateway_has_no_numbers() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     end(driver, last=PLACE)
     driver.wake()
     driver.open()
@@ -105,8 +103,7 @@ def test_resume_cursor_is_dropped_if_the_next_gateway_has_no_numbers() -> None:
 
 
 def test_resume_cursor_is_dropped_if_the_server_is_not_a_gateway() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     end(driver, last=PLACE)
     driver.wake()
     driver.lose_for_good(Cause.NOT_HELIOS)
@@ -114,8 +111,7 @@ def test_resume_cursor_is_dropped_if_the_server_is_not_a_gateway() -> None:
 
 
 def test_changed_subscription_drops_the_resume_cursor() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     end(driver, last=PLACE)
     driver.give(SetSubscription(ALL_TOPICS))
     assert driver.wake() == [OpenSocket(2, "given", PLACE)]
@@ -125,8 +121,7 @@ def test_changed_subscription_drops_the_resume_cursor() -> None:
 
 
 def test_expired_session_is_renewed_by_login_and_resumed() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     wanted = end(driver, Cause.LOGIN_EXPIRED, PLACE)
     assert (driver.last.phase, driver.last.detail) == (Phase.AUTHENTICATING, "said so")
     assert log_in(driver, wanted) == [OpenSocket(2, "another", PLACE)]
@@ -135,8 +130,7 @@ def test_expired_session_is_renewed_by_login_and_resumed() -> None:
 
 
 def test_repeatedly_expired_sessions_are_retried_with_backoff() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     for attempt in range(1, 6):
         driver.open()
@@ -148,8 +142,7 @@ def test_repeatedly_expired_sessions_are_retried_with_backoff() -> None:
 
 
 def test_session_that_expires_before_any_message_is_retried_with_backoff() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.live_for(STABLE_S)
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     assert end(driver, Cause.LOGIN_EXPIRED) == []
@@ -157,8 +150,7 @@ def test_session_that_expires_before_any_message_is_retried_with_backoff() -> No
 
 
 def test_expired_session_is_renewed_immediately_after_a_stable_connection() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     for _ in range(3):
         driver.live_for(STABLE_S)
         log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
@@ -167,16 +159,14 @@ def test_expired_session_is_renewed_immediately_after_a_stable_connection() -> N
 
 
 def test_rejected_new_token_after_an_expired_session_needs_the_user() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     end(driver, Cause.BAD_CREDENTIALS)
     assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
 
 
 def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     [call] = end(driver, Cause.LOGIN_EXPIRED)
     assert isinstance(call, LogIn)
     driver.give(LoginFailed(call.number, Failure(Cause.BAD_CREDENTIALS)))
@@ -184,16 +174,14 @@ def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
 
 
 def test_expired_given_token_needs_the_user() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     assert end(driver, Cause.LOGIN_EXPIRED) == []
     assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.LOGIN_EXPIRED)
     assert driver.connection.deadline_ns is None
 
 
 def test_revoked_session_needs_the_user_and_a_new_login() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     assert end(driver, Cause.REVOKED, PLACE) == []
     assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.REVOKED)
     assert driver.connection.deadline_ns is None
@@ -201,16 +189,14 @@ def test_revoked_session_needs_the_user_and_a_new_login() -> None:
 
 
 def test_session_revoked_during_a_suspension_needs_the_user() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.now_ns += int(2 * SUSPENDED_S * NS)
     end(driver, Cause.REVOKED)
     assert driver.last.phase is Phase.REJECTED
 
 
 def test_connection_closed_for_slowness_is_retried() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     assert end(driver, Cause.TOO_SLOW, PLACE) == []
     assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, Cause.TOO_SLOW, 1)
     assert driver.last.retry_at_ns is not None
@@ -220,8 +206,7 @@ def test_connection_closed_for_slowness_is_retried() -> None:
 
 @pytest.mark.parametrize("seed", range(20))
 def test_connection_closed_for_the_rate_limit_is_retried_after_a_long_backoff(seed: int) -> None:
-    driver = ConnectionDriver(token="given", seed=seed)
-    driver.go_live()
+    driver = live(token="given", seed=seed)
     assert end(driver, Cause.TOO_MANY) == []
     assert driver.last.retry_at_ns is not None
     assert MAX_BACKOFF_S / 2 <= (driver.last.retry_at_ns - driver.now_ns) / NS <= MAX_BACKOFF_S
@@ -232,8 +217,7 @@ def test_connection_closed_for_the_rate_limit_is_retried_after_a_long_backoff(se
 
 
 def test_close_code_of_an_unwanted_socket_is_ignored() -> None:
-    driver = ConnectionDriver()
-    driver.go_live()
+    driver = live()
     driver.now_ns += 60 * NS
     assert CloseSocket(1) in driver.wake()
     assert driver.last.phase is Phase.BACKOFF
@@ -243,8 +227,7 @@ def test_close_code_of_an_unwanted_socket_is_ignored() -> None:
 
 
 def test_unwanted_socket_without_messages_keeps_the_resume_cursor() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     end(driver, last=PLACE)
     assert driver.wake() == [OpenSocket(2, "given", PLACE)]
     driver.give(Disconnect())

@@ -4,16 +4,15 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios.connection_io import CloseSocket, Connect, FirstFrame, Send, SocketOpened, Wake
+from helios_desktop.core.sources.helios.connection_io import CloseSocket, FirstFrame, Send, SocketOpened, Wake
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
-from tests.core.sources.helios.connection_driver import ConnectionDriver
+from tests.core.sources.helios.connection_driver import connecting, live
 
 
 def test_live_connection_sends_pings_at_their_interval() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     for _ in range(5):
         before_ns = driver.now_ns
         driver.connection.accept_frame(1, driver.now_ns)
@@ -22,8 +21,7 @@ def test_live_connection_sends_pings_at_their_interval() -> None:
 
 
 def test_receive_timeout_closes_the_socket_after_unanswered_pings() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     last_report_ns = driver.now_ns
     pings = 0
     while (effects := driver.wake()) == [Send(1, PING_FRAME)]:
@@ -35,8 +33,7 @@ def test_receive_timeout_closes_the_socket_after_unanswered_pings() -> None:
 
 
 def test_any_frame_restarts_the_receive_timeout() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     for _ in range(20):
         driver.now_ns += int(PING_INTERVAL_S * NS)
         assert driver.connection.accept_frame(1, driver.now_ns)
@@ -44,8 +41,7 @@ def test_any_frame_restarts_the_receive_timeout() -> None:
 
 
 def test_socket_without_any_frame_times_out() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1))
     while driver.connection.phase is Phase.SYNCING:
         driver.wake()
@@ -53,8 +49,7 @@ def test_socket_without_any_frame_times_out() -> None:
 
 
 def test_timeout_after_the_first_frame_is_not_a_stopped_hub() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1))
     driver.give(FirstFrame(1), after_s=3)
     while driver.connection.phase is Phase.LIVE:
@@ -63,32 +58,28 @@ def test_timeout_after_the_first_frame_is_not_a_stopped_hub() -> None:
 
 
 def test_timeout_after_a_suspension_has_its_own_cause() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.live_for(7)
     assert driver.give(Wake(), after_s=SUSPENDED_S) == [CloseSocket(1)]
     assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SLEPT)
 
 
 def test_timeout_after_a_suspension_is_not_a_stopped_hub() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1))
     driver.give(Wake(), after_s=3600)
     assert driver.last.cause is Cause.SLEPT
 
 
 def test_short_pause_is_not_a_suspension() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.give(Wake(), after_s=SUSPENDED_S - 1)
     assert driver.last.cause is Cause.SILENT
 
 
 def test_suspension_is_retried_soon_and_is_not_a_failed_attempt() -> None:
     for seed in range(50):
-        driver = ConnectionDriver(token="given", seed=seed)
-        driver.give(Connect())
+        driver = connecting(token="given", seed=seed)
         for _ in range(6):
             driver.lose(Cause.REFUSED)
             driver.wake()
@@ -100,8 +91,7 @@ def test_suspension_is_retried_soon_and_is_not_a_failed_attempt() -> None:
 
 
 def test_buffered_frames_keep_the_socket_after_a_suspension() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.now_ns += int(SUSPENDED_S * NS)
     assert driver.connection.accept_frame(1, driver.now_ns)
     assert driver.give(Wake()) == [Send(1, PING_FRAME)]
@@ -109,8 +99,7 @@ def test_buffered_frames_keep_the_socket_after_a_suspension() -> None:
 
 
 def test_timeout_after_buffered_frames_is_still_caused_by_the_suspension() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.now_ns += 3600 * NS
     assert driver.connection.accept_frame(1, driver.now_ns)
     while driver.connection.phase is Phase.LIVE:
@@ -119,8 +108,7 @@ def test_timeout_after_buffered_frames_is_still_caused_by_the_suspension() -> No
 
 
 def test_later_timeout_is_not_caused_by_an_earlier_suspension() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     for pause_s in (3600, BUFFERED_S):
         driver.now_ns += int(pause_s * NS)
         assert driver.connection.accept_frame(1, driver.now_ns)
@@ -131,16 +119,14 @@ def test_later_timeout_is_not_caused_by_an_earlier_suspension() -> None:
 
 @pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.TLS])
 def test_socket_closed_during_a_suspension_has_that_cause(cause: Cause) -> None:
-    driver = ConnectionDriver(token="given")
-    driver.go_live()
+    driver = live(token="given")
     driver.now_ns += 3600 * NS
     driver.lose(cause, "closed without a word")
     assert (driver.last.cause, driver.last.detail) == (Cause.SLEPT, "closed without a word")
 
 
 def test_slow_websocket_handshake_is_not_a_suspension() -> None:
-    driver = ConnectionDriver(token="given")
-    driver.give(Connect())
+    driver = connecting(token="given")
     driver.give(SocketOpened(1), after_s=SUSPENDED_S)
     driver.lose()
     assert driver.last.cause is Cause.SERVER_CLOSED

@@ -21,18 +21,12 @@ def stamp(second: int, nanosecond: int = 1) -> str:
     return STAMP.format(second, nanosecond)
 
 
-def one_live() -> FoldDriver:
-    driver = FoldDriver()
-    driver.live("node1")
-    return driver
-
-
 def ledger(driver: FoldDriver, observer: str = "node1") -> MessageCounters:
     return driver.observer(observer).traffic.counters
 
 
 def test_stale_status_is_an_event_but_not_applied() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
     events = driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
     assert [event.type for event in events] == ["status_update"]
@@ -41,7 +35,7 @@ def test_stale_status_is_an_event_but_not_applied() -> None:
 
 
 def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
     driver.wait(5)
     driver.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
@@ -49,7 +43,7 @@ def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
 
 
 def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
     driver.frame("node1", "status", reported, timestamp=stamp(50))
     driver.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
@@ -61,7 +55,7 @@ def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None
 
 
 def test_server_clock_can_differ_after_a_reconnect() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.live("node1")
     driver.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
@@ -69,7 +63,7 @@ def test_server_clock_can_differ_after_a_reconnect() -> None:
 
 
 def test_sequence_numbers_have_priority_over_timestamps() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     reported = {"node_id": "node1", "state": "Leader", "term": 6}
     driver.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
     driver.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
@@ -77,7 +71,7 @@ def test_sequence_numbers_have_priority_over_timestamps() -> None:
 
 
 def test_stale_role_change_is_an_event_but_not_applied() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 5}
     events = driver.frame("node1", "state_change", change, timestamp=stamp(8))
@@ -95,7 +89,7 @@ def test_stale_role_change_is_an_event_but_not_applied() -> None:
     ],
 )
 def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: str) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
     driver.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
     assert (driver.commit_index, ledger(driver).out_of_order) == (100, 1)
@@ -103,7 +97,7 @@ def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: 
 
 @pytest.mark.parametrize("timestamp", [stamp(11), ""])
 def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=timestamp)
@@ -112,7 +106,7 @@ def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str
 
 @pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
 def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     driver.wait(seconds)
     driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
@@ -120,7 +114,7 @@ def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> N
 
 
 def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(59))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=stamp(0))
@@ -147,7 +141,7 @@ def test_duplicate_push_is_one_event() -> None:
 
 
 def test_duplicate_pushes_are_detected_up_to_a_limit() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     changes = [
         {"old_state": "", "new_state": role, "term": 2} for role in ("Candidate", "Leader") * MAX_REMEMBERED_PUSHES
     ]
@@ -170,8 +164,7 @@ def test_missed_statuses_are_estimated_only_for_go_gateways() -> None:
 
 @pytest.mark.parametrize("how", ["topic off", "another socket"])
 def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
-    driver = FoldDriver()
-    driver.live("gw:8443")
+    driver = FoldDriver("gw:8443")
     driver.real_status("gw:8443", node="node9")
     if how == "topic off":
         for topics in (frozenset(Topic) - {Topic.STATUS}, frozenset(Topic)):
@@ -185,7 +178,7 @@ def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
 
 
 def test_message_counters_count_types_responses_and_inferred_events() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Follower", 5)
     driver.real_status("node1", "Candidate", 6)
     driver.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
@@ -211,7 +204,7 @@ def test_message_counters_count_types_responses_and_inferred_events() -> None:
 
 
 def test_only_pushable_events_count_as_inferred() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     concluded = []
     for state, term in (("Follower", 5), ("Candidate", 6), ("Follower", 6), ("Follower", 7)):
         driver.real_status("node1", state, term)
@@ -220,7 +213,7 @@ def test_only_pushable_events_count_as_inferred() -> None:
 
 
 def test_many_message_types_are_counted_as_other() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     for number in range(3 * MAX_MESSAGE_TYPES):
         driver.frame("node1", f"type-{number}", {})
     book = ledger(driver)
@@ -241,7 +234,7 @@ def test_missing_ticks_mean_a_suspended_monitor() -> None:
 
 
 def test_stale_rest_status_is_counted_but_not_applied() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.wait(1)
     late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
@@ -253,7 +246,7 @@ def test_stale_rest_status_is_counted_but_not_applied() -> None:
 
 
 def test_rest_response_does_not_hide_a_stale_status() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
     driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
@@ -261,14 +254,14 @@ def test_rest_response_does_not_hide_a_stale_status() -> None:
 
 
 def test_rest_status_of_the_same_second_is_applied() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
     assert (driver.commit_index, ledger(driver).out_of_order) == (125, 0)
 
 
 def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, uptime="1m50s")
     driver.live("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
@@ -321,14 +314,14 @@ def ping(driver: FoldDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> Non
     ("ahead_s", "digits", "shown_s"), [(0, 9, 0), (1, 9, 0), (60, 9, 58), (-60, 9, -58), (-60, 0, -57)]
 )
 def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     ping(driver, ahead_s * NS, 4 * NS, digits)
     assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 30), (-3_600, 0)])
 def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     ping(driver, 60 * NS, 2 * NS)
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + (60 - delay_s) * NS))
     after_ns = driver.now_ns - age_s * NS
@@ -343,7 +336,7 @@ def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age
     [("Follower", "node2", True), ("Follower", "", False), ("Follower", None, None), ("Candidate", "node2", False)],
 )
 def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None, has_leader: bool | None) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.status("node1", role, leader=leader)
     assert last_status(driver).has_leader is has_leader
     driver.real_status("node1")
@@ -351,7 +344,7 @@ def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None
 
 
 def test_contacts_of_a_leader_are_by_our_clock() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.status("node1", "Leader")
     peers = latency(
         peer("heard") | {"last_contact_unix": driver.now_ns // NS + 57},
@@ -374,7 +367,7 @@ def test_contacts_of_a_leader_are_by_our_clock() -> None:
 
 
 def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", "Follower", 5)
     change, *_others = driver.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
     assert (change.body, driver.observer("node1").report.term) == (StateChange("Follower", "Leader", 0), None)
@@ -382,7 +375,7 @@ def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
 
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
 def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: int, is_restart: bool) -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.real_status("node1", uptime="10s")
     last_ns = driver.now_ns
     driver.wait(60)
@@ -396,7 +389,7 @@ def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: 
 
 
 def test_statuses_from_before_a_stop_are_dropped() -> None:
-    driver = one_live()
+    driver = FoldDriver("node1")
     driver.status("node1")
     driver.frame("node1", "error", STOPPED)
     assert driver.observer("node1").report.stopped is not None

@@ -63,8 +63,7 @@ async def test_secrets_that_a_frame_repeats_are_redacted() -> None:
         await ws.send_bytes(f"wrong: {PASSWORD}".encode())
         await hold_politely(ws, request)
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     gateway.login_answers.append((200, f'{{"token":"{token}"}}'))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         await watcher.until(lambda: STATUS in watcher.texts(Kind.FRAME))
@@ -72,8 +71,7 @@ async def test_secrets_that_a_frame_repeats_are_redacted() -> None:
 
 
 async def test_websocket_without_any_frame_reports_a_stopped_hub() -> None:
-    gateway = SmallGateway()
-    gateway.hold = hold_dumbly
+    gateway = SmallGateway(hold_dumbly)
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.SYNCING)
         watcher.jump(session, 12)
@@ -86,8 +84,7 @@ async def test_silent_gateway_causes_a_timeout() -> None:
         await ws.send_str(STATUS)
         await hold_dumbly(ws, request)
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.LIVE)
         watcher.jump(session, 12)
@@ -121,8 +118,7 @@ async def test_buffered_frames_are_received_before_the_timeout_is_checked(
         transports.append(request.transport)
         await hold_politely(ws, request)
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
         # In one turn of the event loop, a frame is in transit, the clock advances, and the session's sleep ends.
@@ -163,8 +159,7 @@ async def test_fragmented_and_binary_messages_are_received_as_text() -> None:
         await ws.send_bytes(b"caf\xc3\xa9 \xff")
         await hold_dumbly(ws, request)
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         await watcher.until(lambda: len(watcher.texts(Kind.FRAME)) == 2)
     assert watcher.texts(Kind.FRAME) == [STATUS + "\n", "café �"]
@@ -175,8 +170,7 @@ async def test_close_reason_of_the_gateway_is_reported() -> None:
         await ws.send_str(STATUS)
         await ws.close(code=WSCloseCode.POLICY_VIOLATION, message=b"too slow")
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
     assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1008: too slow")
@@ -190,8 +184,7 @@ async def test_session_reconnects_after_a_broken_connection(farewell: bytes) -> 
         request.transport.write(farewell)
         request.transport.close()
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, session):
         assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.SERVER_CLOSED
         gateway.hold = hold_politely
@@ -204,8 +197,7 @@ async def test_session_reconnects_after_a_broken_connection(farewell: bytes) -> 
 
 @pytest.mark.slow
 async def test_websocket_is_never_closed_before_its_minimum_age() -> None:
-    gateway = SmallGateway()
-    gateway.hold = hold_dumbly
+    gateway = SmallGateway(hold_dumbly)
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.SYNCING)
         session.disconnect()
@@ -253,8 +245,7 @@ async def test_burst_of_messages_lets_other_tasks_run() -> None:
         request.transport.write(text_frame(b'{"type":"x"}', opcode=1, is_final=True) * 20_000)
         await hold_dumbly(ws, request)
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         longest = seen = 0
         async with asyncio.timeout(60):

@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-import ssl
 from contextlib import AsyncExitStack
 from functools import partial
 
@@ -17,7 +16,7 @@ from tests.core.sources.helios.small_gateway import (
     served,
     watched,
 )
-from tests.support.trust import trusting
+from tests.support.trust import server_tls, trusting
 
 
 async def test_user_without_admin_role_is_rejected_with_the_gateways_message() -> None:
@@ -119,15 +118,9 @@ async def test_tls_to_a_plain_http_port_is_reported() -> None:
     assert change.detail == f"127.0.0.1:{address.port}: the port does not use TLS"
 
 
-def serving_context(authority: trustme.CA) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    authority.issue_cert("127.0.0.1").configure_cert(context)
-    return context
-
-
 async def test_untrusted_certificate_is_rejected_before_anything_is_sent() -> None:
     gateway = SmallGateway()
-    async with served(gateway, serving_context(trustme.CA())) as address, watched(address) as (watcher, _session):
+    async with served(gateway, server_tls(trustme.CA())) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
     assert change.cause is Cause.TLS
     assert "certificate not trusted" in change.detail
@@ -138,7 +131,7 @@ async def test_certificate_of_the_ca_file_is_trusted() -> None:
     authority = trustme.CA()
     tls = trusting(authority)
     gateway = SmallGateway()
-    async with served(gateway, serving_context(authority)) as address, watched(address, tls=tls) as (watcher, _session):
+    async with served(gateway, server_tls(authority)) as address, watched(address, tls=tls) as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)
 
 
@@ -152,7 +145,7 @@ async def test_password_is_not_sent_unencrypted_to_another_machine() -> None:
 async def test_plain_http_to_a_tls_port_suggests_https() -> None:
     gateway = SmallGateway()
     async with AsyncExitStack() as stack:
-        address = await stack.enter_async_context(served(gateway, serving_context(trustme.CA())))
+        address = await stack.enter_async_context(served(gateway, server_tls(trustme.CA())))
         plain = Address("http", "127.0.0.1", address.port)
         watcher, _session = await stack.enter_async_context(watched(plain))
         change = await watcher.until_phase(Phase.BACKOFF)
@@ -162,7 +155,7 @@ async def test_plain_http_to_a_tls_port_suggests_https() -> None:
 
 async def test_renewed_ca_file_is_used_without_a_restart() -> None:
     authority, tls = trustme.CA(), trusting(trustme.CA())
-    context = serving_context(authority)
+    context = server_tls(authority)
     async with served(SmallGateway(), context) as address, watched(address, tls=tls) as (watcher, session):
         assert tls.ca_file in (await watcher.until_phase(Phase.BACKOFF)).detail
         authority.cert_pem.write_to_path(tls.ca_file)

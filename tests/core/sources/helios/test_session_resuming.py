@@ -1,12 +1,9 @@
 """Resuming after a reconnect, and close codes: with a scripted gateway, then with our own."""
 
-import base64
-import json
 from collections.abc import AsyncIterator
 from functools import partial
-from typing import Any
 
-import aiohttp
+import jwt
 import pytest
 from aiohttp import web
 
@@ -23,14 +20,13 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.accounts.auth import TokenLifetimes
-from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.frames import close_frame, text_frame
 from tests.core.sources.helios.small_gateway import PASSWORD, SessionWatcher, SmallGateway, hold_dumbly, served, watched
-from tests.support.gateway import Clock
+from tests.support.gateway import SLOW, Clock, log_in
 from tests.support.waiting import until
 
 BOOT = "0123456789abcdef"
@@ -79,8 +75,7 @@ def is_in(watcher: SessionWatcher, text: str) -> bool:
 
 
 async def test_next_websocket_resumes_after_the_last_observed_message() -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0), numbered(9, 7)], 1001), ([numbered(12, 9)], 0))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0), numbered(9, 7)], 1001), ([numbered(12, 9)], 0)))
     async with served(gateway) as address, watched(address, node="node 1") as (watcher, session):
         change = await watcher.until_phase(Phase.BACKOFF)
         assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1001: so it is")
@@ -92,8 +87,7 @@ async def test_next_websocket_resumes_after_the_last_observed_message() -> None:
 
 
 async def test_failed_resume_is_a_gap() -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4408), ([numbered(3, 0, "fedcba9876543210")], 0))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0)], 4408), ([numbered(3, 0, "fedcba9876543210")], 0)))
     async with served(gateway) as address, watched(address) as (watcher, session):
         assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.TOO_SLOW
         session.reconnect_now()
@@ -104,8 +98,7 @@ async def test_failed_resume_is_a_gap() -> None:
 
 
 async def test_session_logs_in_and_resumes_after_its_token_expired() -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 0))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 0)))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         await watcher.until(partial(is_in, watcher, numbered(8, 7)))
     assert gateway.calls == [LOGIN, "GET /ws/cluster", LOGIN, f"GET /ws/cluster?since={BOOT}:7"]
@@ -114,8 +107,7 @@ async def test_session_logs_in_and_resumes_after_its_token_expired() -> None:
 
 
 async def test_session_backs_off_if_its_token_expires_repeatedly() -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 4401))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 4401)))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
     assert (change.cause, change.detail) == (Cause.LOGIN_EXPIRED, "close code 4401: so it is")
@@ -134,8 +126,7 @@ async def test_session_backs_off_if_its_token_expires_repeatedly() -> None:
     ],
 )
 async def test_each_close_code_has_its_cause(code: int, phase: Phase, cause: Cause) -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0)], code))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0)], code)))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(phase)
     assert (change.cause, change.detail) == (cause, f"close code {code}: so it is")
@@ -143,8 +134,7 @@ async def test_each_close_code_has_its_cause(code: int, phase: Phase, cause: Cau
 
 
 async def test_revoked_session_logs_in_only_after_reconnect_now() -> None:
-    gateway = SmallGateway()
-    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4403), ([numbered(8, 7)], 0))
+    gateway = SmallGateway(ScriptedSockets(([numbered(7, 0)], 4403), ([numbered(8, 7)], 0)))
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.REJECTED)
         assert gateway.calls == [LOGIN, "GET /ws/cluster"]
@@ -157,7 +147,6 @@ async def test_revoked_session_logs_in_only_after_reconnect_now() -> None:
 
 
 EXPIRED_NS = (TokenLifetimes().life_s + 10) * 1_000_000_000
-QUICK = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
 
 
 @pytest.fixture
@@ -170,7 +159,7 @@ async def ours(clock: Clock) -> AsyncIterator[Gateway]:
     """Sends only the events that the test publishes, because its simulation stands still."""
     cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock, speed=0)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
-    gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0, limits=QUICK, now_ns=clock))
+    gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0, limits=SLOW, now_ns=clock))
     async with gateway.serving():
         yield gateway
 
@@ -183,15 +172,10 @@ def has(watcher: SessionWatcher, message_type: str, times: int = 1) -> bool:
     return [decode(text).type for text in watcher.texts(Kind.FRAME)].count(message_type) >= times
 
 
-async def log_in(gateway: Gateway) -> tuple[str, str]:
-    """Log in, and return the token and its login."""
-    async with aiohttp.ClientSession() as http:
-        body = {"username": "admin", "password": PASSWORD}
-        async with http.post(place(gateway).http_url("/api/auth/login"), json=body) as answer:
-            token: str = (await answer.json())["token"]
-    payload = token.split(".")[1]
-    claims: dict[str, Any] = json.loads(base64.urlsafe_b64decode(payload + "=" * (-len(payload) % 4)))
-    return token, claims["sid"]
+async def token_and_session(gateway: Gateway) -> tuple[str, str]:
+    """Log in, and return the token and the id of its session."""
+    token = await log_in(gateway.ports["node1"].url, "admin", PASSWORD)
+    return token, jwt.decode(token, options={"verify_signature": False})["sid"]
 
 
 async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
@@ -227,7 +211,7 @@ async def test_simulated_gateway_reports_a_failed_resume(ours: Gateway) -> None:
         await watcher.until(lambda: has(watcher, "pong"))
         session.disconnect()
         await until(lambda: not ours.hub.client_count("node1"))
-        for value in range(QUICK.ring_messages + 1):
+        for value in range(SLOW.ring_messages + 1):
             ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value)}))
         session.reconnect_now()
         await watcher.until(lambda: has(watcher, "pong", 2))
@@ -256,7 +240,7 @@ async def test_resume_respects_disabled_topics(ours: Gateway) -> None:
 
 
 async def test_expired_token_without_login_needs_the_user(ours: Gateway, clock: Clock) -> None:
-    token, _ = await log_in(ours)
+    token, _ = await token_and_session(ours)
     async with watched(place(ours), credentials=Credentials(token=token)) as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)
         clock.now_ns += EXPIRED_NS
@@ -277,7 +261,7 @@ async def test_expired_token_with_login_is_renewed(ours: Gateway, clock: Clock) 
 
 
 async def test_login_revoked_by_the_gateway_needs_the_user(ours: Gateway) -> None:
-    token, sid = await log_in(ours)
+    token, sid = await token_and_session(ours)
     async with watched(place(ours), credentials=Credentials(token=token)) as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)
         ours.hub.end_sessions([sid])
@@ -313,8 +297,7 @@ async def test_received_frames_are_read_after_a_failed_send(code: int, phase: Ph
         request.transport.write(b"".join(frames) + close_frame(code, "so it is"))
         request.transport.close()
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         await watcher.until(lambda: bool(watcher.changes) and watcher.changes[-1].phase in {phase, Phase.BACKOFF})
         change = watcher.changes[-1]

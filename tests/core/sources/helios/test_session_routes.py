@@ -3,7 +3,6 @@
 import errno
 import io
 import socket
-import ssl
 from collections import deque
 from dataclasses import replace
 from pathlib import Path
@@ -23,7 +22,7 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files, variables_with_case
-from tests.support.trust import trusting
+from tests.support.trust import server_tls, trusting
 
 INTERNAL = "gw.raft.internal"
 PROXY_LOGIN = "ada:proxy-secret"
@@ -42,15 +41,9 @@ def authority() -> trustme.CA:
     return trustme.CA()
 
 
-def server_tls(authority: trustme.CA) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    authority.issue_cert(INTERNAL).configure_cert(context)
-    return context
-
-
 async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: trustme.CA) -> None:
     gateway, tls = SmallGateway(), trusting(authority)
-    async with served(gateway, server_tls(authority)) as address:
+    async with served(gateway, server_tls(authority, INTERNAL)) as address:
         async with watched(address, tls=tls) as (watcher, _session):
             assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.TLS
         async with watched(address, tls=replace(tls, server_name=INTERNAL)) as (watcher, _session):
@@ -58,7 +51,10 @@ async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: tru
 
 
 async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeypatch: pytest.MonkeyPatch) -> None:
-    async with served(SmallGateway(), server_tls(authority)) as address, proxied(address.port, PROXY_LOGIN) as found:
+    async with (
+        served(SmallGateway(), server_tls(authority, INTERNAL)) as address,
+        proxied(address.port, PROXY_LOGIN) as found,
+    ):
         proxy, where = found
         monkeypatch.setenv("HTTPS_PROXY", f"http://{PROXY_LOGIN}@{where}")
         async with watched(replace(address, host=INTERNAL), tls=trusting(authority)) as (watcher, _session):
@@ -99,7 +95,7 @@ async def test_an_unusable_proxy_is_reported(proxy: str, detail: str, monkeypatc
 async def test_an_https_proxy_that_is_not_trusted_is_reported(
     authority: trustme.CA, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with served(SmallGateway(), server_tls(authority)) as proxy:
+    async with served(SmallGateway(), server_tls(authority, INTERNAL)) as proxy:
         monkeypatch.setenv("HTTPS_PROXY", str(proxy))
         async with watched(Address("https", INTERNAL, 8443)) as (watcher, _session):
             change = await watcher.until_phase(Phase.BACKOFF)

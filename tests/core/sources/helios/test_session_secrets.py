@@ -11,10 +11,7 @@ from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.sources.helios.small_gateway import SessionWatcher, SmallGateway, hold_politely, served, watched
-
-
-def frame(message_type: str, data: object) -> str:
-    return json.dumps({"type": message_type, "timestamp": "2026-11-23T08:21:37Z", "data": data})
+from tests.support.guide_server import message_text
 
 
 async def observe(password: str, *frames: str, close_reason: str = "") -> SessionWatcher:
@@ -23,8 +20,7 @@ async def observe(password: str, *frames: str, close_reason: str = "") -> Sessio
             await ws.send_str(text)
         await ws.close(message=close_reason.encode())
 
-    gateway = SmallGateway()
-    gateway.hold = hold
+    gateway = SmallGateway(hold)
     gateway.login_answers.append((200, '{"token":"tk-7","refresh_token":"rf-8"}'))
     async with served(gateway) as address, watched(address, credentials=Credentials("ada", password)) as (watcher, _):
         await watcher.until_phase(Phase.BACKOFF)
@@ -38,14 +34,14 @@ async def test_secrets_are_removed_from_all_that_is_not_ordinary_data(
     caplog.set_level("DEBUG", "helios_desktop")
     sentence = f"ada:{password} tk-7 rf-8 failed"
     frames = [
-        frame("error", {"error": sentence}),
-        frame("error", {"error": "no", "request": json.dumps({"login": sentence})}),
-        frame("audit", {sentence: [sentence]}),
-        frame(sentence, None),
-        frame("status", sentence),
-        frame("status", {"node_id": "node1", "last_error": sentence}),
+        message_text("error", {"error": sentence}),
+        message_text("error", {"error": "no", "request": json.dumps({"login": sentence})}),
+        message_text("audit", {sentence: [sentence]}),
+        message_text(sentence, None),
+        message_text("status", sentence),
+        message_text("status", {"node_id": "node1", "last_error": sentence}),
         sentence,
-        frame("error", {"error": sentence + "x" * 100_000}),
+        message_text("error", {"error": sentence + "x" * 100_000}),
     ]
     watcher = await observe(password, *frames, close_reason=sentence)
     kept = "".join(observation.text for observation in watcher.seen) + caplog.text
@@ -59,9 +55,11 @@ async def test_secrets_are_removed_from_all_that_is_not_ordinary_data(
 )
 async def test_password_that_is_a_common_word_damages_no_data(password: str) -> None:
     frames = [
-        frame("status", {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 2026, "peers": ["admin"]}),
-        frame("custom_metrics", {"errors": {"type": "counter", "help": "admin data of node1", "value": 1}}),
-        frame("error", {"error": "node10 needs an administrator"}),
+        message_text(
+            "status", {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 2026, "peers": ["admin"]}
+        ),
+        message_text("custom_metrics", {"errors": {"type": "counter", "help": "admin data of node1", "value": 1}}),
+        message_text("error", {"error": "node10 needs an administrator"}),
     ]
     assert (await observe(password, *frames)).texts(Kind.FRAME) == frames
 

@@ -11,6 +11,7 @@ import trustme
 
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.streams import Receiver, open_stream
+from tests.support.trust import server_tls
 
 AUTHORITY = trustme.CA()
 
@@ -18,8 +19,7 @@ AUTHORITY = trustme.CA()
 @pytest.fixture
 def silent_server() -> Iterator[Address]:
     """A server that completes one TLS handshake, and then hangs."""
-    context, is_over = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), threading.Event()
-    AUTHORITY.issue_cert("127.0.0.1").configure_cert(context)
+    context, is_over = server_tls(AUTHORITY), threading.Event()
 
     def serve() -> None:
         with listener.accept()[0]:

@@ -1,7 +1,6 @@
 """The direct route: proxies, the addresses of members, and how often a failed handshake is repeated."""
 
 import asyncio
-import ssl
 from dataclasses import replace
 from typing import cast
 
@@ -21,7 +20,7 @@ from helios_desktop.etcd.live.routes.direct import DirectRoute
 from tests.support.programs import import_uvloop
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files
-from tests.support.trust import trusting
+from tests.support.trust import server_tls, trusting
 
 AUTHORITY = trustme.CA()
 
@@ -40,8 +39,7 @@ def route_to(address: str, tls: Tls | None = None, metrics_port: int = 0) -> Dir
 
 
 async def serving(*, is_encrypted: bool) -> tuple[asyncio.Server, int]:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    AUTHORITY.issue_cert("etcd.internal").configure_cert(context)
+    context = server_tls(AUTHORITY, "etcd.internal")
     loop = asyncio.get_running_loop()
     server = await loop.create_server(Greeter, "127.0.0.1", 0, ssl=context if is_encrypted else None)
     return server, server.sockets[0].getsockname()[1]

@@ -32,7 +32,7 @@ from helios_desktop.etcd.live.routes.ssh_route import SshRoute
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
 from tests.support.etcd.fake_member import FakeMember, Watched, session_with
 from tests.support.monitors import live_monitor
-from tests.support.trust import trusting
+from tests.support.trust import server_tls, trusting
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.usefixtures("short_periods")
@@ -58,8 +58,7 @@ def install(node: Node, client: trustme.LeafCert = CLIENT, layout: tuple[str, ..
 
 
 def serving(authority: trustme.CA = CA) -> contextlib.AbstractAsyncContextManager[FakeMember]:
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    authority.issue_cert("127.0.0.1", "cp2").configure_cert(context)
+    context = server_tls(authority, "127.0.0.1", "cp2")
     CA.configure_trust(context)
     context.verify_mode = ssl.CERT_REQUIRED
     context.set_alpn_protocols(["h2"])

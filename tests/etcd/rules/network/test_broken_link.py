@@ -86,7 +86,6 @@ def test_full_count_of_links_does_not_shorten_the_two_minutes() -> None:
     assert cluster.found == [("broken_link", "")]
 
 
-@pytest.mark.slow
 def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back() -> None:
     cluster = PolledCluster(5, calm_s=20)
     cluster.change("d", cut="e")

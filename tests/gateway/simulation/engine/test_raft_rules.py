@@ -81,6 +81,13 @@ class SingleServer:
         assert self.raft.role is RaftState.LEADER
 
 
+def leader(*terms: int) -> SingleServer:
+    """Return a server that has just won an election."""
+    server = SingleServer(*terms)
+    server.become_leader()
+    return server
+
+
 def append(prev: tuple[int, int], *terms: int, term: int = 9, commit: int = 0) -> AppendEntries:
     """Return a request of "b" with entries that follow the previous (index, term)."""
     entries = tuple(LogEntry(entry_term, None) for entry_term in terms)
@@ -230,16 +237,14 @@ def test_leader_steps_down_on_a_newer_term_in_any_reply() -> None:
         AppendReply("b", "a", 7, 1, False, 0),
         SnapshotReply("b", "a", 7, 1, 0),
     ):
-        server = SingleServer(1)
-        server.become_leader()
+        server = leader(1)
         server.receive(answer)
         assert (server.raft.role, server.raft.storage.term, server.raft.leader) == (RaftState.FOLLOWER, 7, "")
         assert server.raft.storage.voted_for == ""
 
 
 def test_leader_commits_with_a_majority_and_moves_next_index_back_after_a_rejection() -> None:
-    server = SingleServer(1, 1, 1)
-    server.become_leader()
+    server = leader(1, 1, 1)
     (again,) = server.receive(AppendReply("b", "a", 2, 9, False, 1))
     assert isinstance(again, AppendEntries)
     assert (again.prev_index, [entry.term for entry in again.entries]) == (1, [1, 1, 2])
@@ -251,8 +256,7 @@ def test_leader_commits_with_a_majority_and_moves_next_index_back_after_a_reject
 
 
 def test_snapshot_reply_raises_the_match_index() -> None:
-    server = SingleServer(1, 1)
-    server.become_leader()
+    server = leader(1, 1)
     raft = server.raft
     server.receive(SnapshotReply("b", "a", 1, 9, 3))
     server.receive(SnapshotReply("x", "a", 2, 9, 3))
@@ -284,8 +288,7 @@ def test_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
 
 
 def test_follower_far_behind_gets_entries_without_waiting_for_heartbeats() -> None:
-    server = SingleServer(*[1] * 12)
-    server.become_leader()
+    server = leader(*[1] * 12)
     sent = server.receive(AppendReply("b", "a", 2, 9, False, 0))
     for index in (4, 8, 12):
         sent += server.receive(AppendReply("b", "a", 2, 9, True, index))
@@ -298,8 +301,7 @@ def test_follower_far_behind_gets_entries_without_waiting_for_heartbeats() -> No
 
 def test_leader_steps_down_without_quorum() -> None:
     for last_reply_s, role in ((1.4, RaftState.FOLLOWER), (1.6, RaftState.LEADER)):
-        server = SingleServer(1)
-        server.become_leader()
+        server = leader(1)
         server.tick(1.5)
         server.receive(AppendReply("b", "a", 2, 9, True, 2), last_reply_s)
         server.tick(3.1)
@@ -320,8 +322,7 @@ def test_requests_are_accepted_only_by_a_leader_without_a_pending_transfer() -> 
 
 
 def test_leadership_transfer_waits_for_the_log_and_times_out() -> None:
-    server = SingleServer(1)
-    server.become_leader()
+    server = leader(1)
     server.environment.sent.clear()
     server.raft.transfer_leadership("b", 0.0)
     timeout_now = TimeoutNow("a", "b", 2)
@@ -336,8 +337,7 @@ def test_leadership_transfer_waits_for_the_log_and_times_out() -> None:
 
 def test_removing_the_target_cancels_a_leadership_transfer() -> None:
     for target, is_cancelled in (("c", True), ("b", False)):
-        server = SingleServer(1)
-        server.become_leader()
+        server = leader(1)
         server.receive(AppendReply("b", "a", 2, 9, True, 2))
         server.raft.transfer_leadership(target, 0.0)
         server.raft.change_membership(voter="c", is_add=False, now=0.0)
@@ -415,8 +415,7 @@ def test_learner_gets_the_log_before_it_becomes_a_voter() -> None:
 
 
 def test_slow_learner_becomes_a_voter_if_the_log_has_not_grown() -> None:
-    server = SingleServer(1)
-    server.become_leader()
+    server = leader(1)
     server.receive(AppendReply("b", "a", 2, 9, True, 2))
     server.raft.change_membership(voter="d", is_add=True, now=0.0)
     server.receive(AppendReply("d", "a", 2, 9, True, 2), LATER_S)
@@ -424,8 +423,7 @@ def test_slow_learner_becomes_a_voter_if_the_log_has_not_grown() -> None:
 
 
 def test_leader_that_removes_itself_steps_down_after_the_commit() -> None:
-    server = SingleServer(1)
-    server.become_leader()
+    server = leader(1)
     server.receive(AppendReply("b", "a", 2, 9, True, 2))
     server.raft.change_membership(voter="a", is_add=False, now=0.0)
     assert (server.raft.configuration.voters, server.raft.role) == (("b", "c"), RaftState.LEADER)
@@ -437,8 +435,7 @@ def test_leader_that_removes_itself_steps_down_after_the_commit() -> None:
 
 
 def test_leader_that_removes_itself_ignores_earlier_commits() -> None:
-    server = SingleServer(1)
-    server.become_leader()
+    server = leader(1)
     server.receive(AppendReply("b", "a", 2, 9, True, 2))
     server.raft.change_membership(voter="c", is_add=False, now=0.0)
     server.receive(AppendReply("b", "a", 2, 9, True, 3))

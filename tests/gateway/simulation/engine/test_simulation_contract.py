@@ -41,6 +41,7 @@ from helios_gateway.simulation.engine.reports import (
     Stopped,
 )
 from helios_gateway.simulation.engine.simulation import Simulation
+from tests.gateway.simulation.engine.test_node_faults import leader_of
 
 SCENARIO: list[tuple[float, ClusterFault]] = [
     (3.0, Stop("node1")),
@@ -99,10 +100,6 @@ def test_new_simulation_has_a_leader_and_consistent_uptime() -> None:
         for view in views:
             (session,) = view.uptime.sessions
             assert (session.start_s, session.end_s) == (0.0, None)
-
-
-def leader_of(simulation: Simulation) -> str:
-    return next(node for node in simulation.members() if simulation.view(node).role == "Leader")
 
 
 def test_only_the_leader_reports_match_and_next_index() -> None:

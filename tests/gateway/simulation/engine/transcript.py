@@ -6,12 +6,10 @@ A line that starts with `$ ` is a command, the lines with `> ` after it are its 
     $ cluster of 3, seed 7           must be first; starts without random faults, and with a leader
     $ wait 2.5 s
     $ stop the leader                start, stop, remove, snapshot: with a node
-    $ add                            or: add node7
+    $ add
     $ transfer                       or: transfer to node2
     $ partition node1 node2          or: partition node1 one way
-    $ heal                           or: heal node1
-    $ slow 200 ms                    or: slow node1 200 ms
-    $ lose 30 %                      or: lose node1 30 %
+    $ heal
     $ show                           role, term, indices, peers and received snapshots of each node
 
 A node is a name, `the leader`, `a follower` (the first running one) or `it`, the node of the previous command.
@@ -22,10 +20,8 @@ from helios_gateway.simulation.engine.faults import (
     ClusterFault,
     FaultError,
     Heal,
-    Lose,
     Partition,
     Remove,
-    Slow,
     Start,
     Stop,
     TakeSnapshot,
@@ -105,8 +101,6 @@ class _Player:
                 return TakeSnapshot(self._node(node))
             case ["add"]:
                 return Add()
-            case ["add", node]:
-                return Add(node)
             case ["transfer"]:
                 return Transfer(None)
             case ["transfer", "to", *node]:
@@ -122,12 +116,6 @@ class _Player:
                 return Partition(self._nodes(nodes))
             case ["heal"]:
                 return Heal()
-            case ["heal", *nodes]:
-                return Heal(self._nodes(nodes))
-            case ["slow", *node, delay, "ms"]:
-                return Slow(float(delay), self._node(node) if node else None)
-            case ["lose", *node, percent, "%"]:
-                return Lose(float(percent) / 100.0, self._node(node) if node else None)
             case _:
                 raise TranscriptError("no such command")
 

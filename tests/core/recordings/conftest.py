@@ -1,0 +1,22 @@
+"""A journal of two runs. In the second one node1 fails, and node2 is elected."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.fakes import FakeCluster
+from tests.support.recordings import journal
+
+
+@pytest.fixture
+async def fake(tmp_path: Path) -> FakeCluster:
+    """The cluster that was recorded."""
+    made = await journal(tmp_path / "a.journal")
+    await made.monitor.close_recording()
+    return made
+
+
+@pytest.fixture
+def path(fake: FakeCluster, tmp_path: Path) -> Path:
+    """Its journal."""
+    return tmp_path / "a.journal"

@@ -1,0 +1,15 @@
+"""The real program on the folder of a test, without a keyring."""
+
+from pathlib import Path
+
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.qt.app.program import Program
+from helios_gateway.demo.demo_cluster import DemoOptions
+
+
+def program_in(folder: Path, secrets: Secrets | None = None) -> Program:
+    """Return a program that keeps its saved clusters and its journals in this folder."""
+    saved, secrets = SavedClusters(folder), secrets or Secrets(lambda: None)
+    return Program(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)

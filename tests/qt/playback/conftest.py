@@ -1,0 +1,19 @@
+"""A window that watches a recorded cluster."""
+
+import pytest
+
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.fakes import FakeCluster, show
+
+
+@pytest.fixture
+def fake(recorded: FakeCluster) -> FakeCluster:
+    """Give a recorded cluster that has had an election."""
+    return recorded
+
+
+@pytest.fixture
+async def window(fake: FakeCluster, window: MainWindow) -> MainWindow:
+    """Give a window that watches it."""
+    show(window.view, fake.monitor)
+    return window
