@@ -57,7 +57,10 @@ METHODS: Final = {
         "A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it "
         "draws each second, and costs more."
     ),
-    "memory-growth": "Eight hours of the demo at 50×: growth of allocated memory in the last two.",
+    "memory-growth": (
+        "Eight hours of the demo at 50×: growth of allocated memory in the last two. To find leaks, the limits on kept "
+        "events and samples are lowered. With the usual limits, memory grows until those are reached."
+    ),
     "open-week": (
         "A recorded week of three etcd members, compared with a start of the window without a recording. A copy that "
         "is marked as an older version's is compared with the original."

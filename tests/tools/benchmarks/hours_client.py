@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.history import series
-from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.model.event_budget import KeptEvents
+from helios_desktop.core.monitor import monitor
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
@@ -21,16 +22,20 @@ from tests.tools.benchmarks.whole_program import measure_program
 
 SPEED: Final = 50.0
 KEPT_EVENTS: Final = 2_000
+KEPT_BYTES: Final = 2 * 1024 * 1024
 KEPT_SAMPLES: Final = 600
 
 
-async def measure(_window: MainWindow, host: WindowHost, hours: float, count: int) -> list[tuple[float, float]]:
+async def measure(window: MainWindow, host: WindowHost, hours: float, count: int) -> list[tuple[float, float]]:
     """Return `count` samples of the demo's time in hours, and the memory of this process in MiB."""
     # What memory keeps of the latest events and samples is full within the first hour, and not only after days.
-    EventLog.__init__.__defaults__ = (KEPT_EVENTS, 0)
+    vars(monitor).update(DEFAULT_CAPACITY=KEPT_EVENTS)
+    KeptEvents.__init__.__defaults__ = (KEPT_BYTES,)  # those of the timeline
     # A series begins with its full size, because those with few samples would grow for days.
     vars(series).update(CAPACITY=KEPT_SAMPLES, _FIRST_CAPACITY=KEPT_SAMPLES)
     await host.start_demo()
+    assert window.view.source is not None
+    assert window.view.source.log.capacity == KEPT_EVENTS
     trim_heap = ctypes.CDLL("libc.so.6").malloc_trim
     begun = time.monotonic()
     samples = []
