@@ -26,8 +26,8 @@ KEPT_RUNNING_CLUE: Final = "kept_running"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs"})
-_ABOUT_WRITES: Final = frozenset({"no_space", "writes_stopped"})
-"""While these last, the title itself begins with what happens to writes."""
+_ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
+"""While these last, the title itself says what happens to writes."""
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
 """For the causes whose names do not fit after "probably"."""
 

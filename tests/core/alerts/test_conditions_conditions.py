@@ -49,6 +49,15 @@ def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
     assert found(driver)["incident"].text == "node3 is stopped. It is unknown whether writes work."
 
 
+def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
+    driver = three_live()
+    for term in range(2, 6):
+        driver.wait(5)
+        for node in THREE:
+            driver.status(node, "Candidate", term, leader="")
+    assert found(driver)["incident"].text == "No leader, writes are stopped."
+
+
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
     driver = three_live()
     for node in THREE:
