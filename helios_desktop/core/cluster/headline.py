@@ -196,7 +196,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
         return Summary(Health.UNKNOWN, "Unknown", f"{leader} {facts.writes.text}")
     headline = "There is a leader" if leadership.leader is None else f"{leadership.leader} is leader"
     sentences = [
-        _unknown_members_text(unknown, evidence),
+        _unknown_members_text(unknown, evidence, leadership.term),
         facts.writes.text,
         _PARTIAL_LIST if evidence.is_partial else "",
     ]
@@ -221,7 +221,7 @@ def _in_term(text: str, term: int | None) -> str:
     return text if term is None else f"{text} in term {term}"
 
 
-def _unknown_members_text(unknown: Sequence[MemberHealth], evidence: Evidence) -> str:
+def _unknown_members_text(unknown: Sequence[MemberHealth], evidence: Evidence, term: int | None) -> str:
     nodes = [member.id for member in unknown]
     if not nodes:
         return ""
@@ -230,7 +230,8 @@ def _unknown_members_text(unknown: Sequence[MemberHealth], evidence: Evidence) -
     if len(unknown) == 1 and unknown[0].reason is not None and nodes[0] in evidence.observers:
         return unknown[0].reason.text
     # It is only unknown whether the leader gets their responses.
-    followers = [member.id for member in unknown if member.role is Role.FOLLOWER]
+    in_term = {node for node, observer in evidence.valid.items() if term in (None, observer.report.present_term)}
+    followers = [member.id for member in unknown if member.role is Role.FOLLOWER and member.id in in_term]
     others = [node for node in nodes if node not in followers]
     sentences = [f"{members_text(followers)} {'follows' if len(followers) == 1 else 'follow'} it."] if followers else []
     return " ".join([*sentences, f"The state of {members_text(others)} is unknown."] if others else sentences)

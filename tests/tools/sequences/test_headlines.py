@@ -50,6 +50,15 @@ def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() ->
     assert [writes for writes, _same in groupby(calm)] == ["unknown", "working"]
 
 
+def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
+    truth, rows, history = replayed("go-leader-cut-off-successor-not-watched")
+    partition, freeze = truth.faults
+    assert (history.faults[0].cause, history.faults[0].node) == ("partitioned", partition.node)
+    before_freeze = between(rows, 0, freeze.since)
+    assert [writes for writes, _same in groupby(row.writes for row in before_freeze)][-2:] == ["idle", "working"]
+    assert not any("follows it" in row.text for row in before_freeze)
+
+
 def test_outage_through_a_follower_has_an_incident() -> None:
     truth, _rows, history = replayed("go-116")
     outage = max(truth.outages, key=lambda outage: outage.length_s)

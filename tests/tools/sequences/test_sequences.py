@@ -27,6 +27,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "go-one-gateway-leader-killed-then-own-node-frozen": [
         "outage stated too widely: outage of 0.0 s or more (86 to 121 s) lasted 0.0 s"
     ],
+    # The monitor starts 8 s after the leader was cut off, and believes it until the first write of the next term.
+    "go-leader-cut-off-successor-not-watched": ["false statement: n2 is reachable (4 s between 2 and 5 s)"],
     # A partition is missed beside another fault.
     "seed 1": ["missed: partition of node1 (51 to 64 s)"],
 }

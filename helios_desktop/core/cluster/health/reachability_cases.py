@@ -4,6 +4,7 @@ That the monitor cannot reach a member is a statement about the monitor. Whether
 The first of `_CASES` that applies decides. Each names a run on a real cluster that needs it, which the tests replay.
 """
 
+import math
 from collections.abc import Callable, Mapping
 from itertools import takewhile
 from typing import Final
@@ -290,24 +291,32 @@ def _leaderless(member: _Member) -> MemberHealth | None:
 
 
 def _other_claimant(member: _Member) -> MemberHealth | None:
-    """It reports that it leads, but is not the leader of the cluster. Run: `force-new-cluster-in-partition`."""
+    """It reports that it leads, but is not the leader of the cluster.
+
+    Runs: `force-new-cluster-in-partition`, `go-leader-cut-off-successor-not-watched`.
+    """
     evidence, leadership = member.evidence, member.leadership
     if member.valid is None or not (report := member.valid.report).has_role(Role.LEADER):
         return None
     stopped = [other for other, observer in evidence.observers.items() if is_reported_stopped(observer)]
     if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
         return member.has(Reachability.REACHABLE, "reports that it is running", member.own)
-    leader = evidence.valid.get(leadership.leader or "")
-    led_ns = 0 if leader is None or leader.report.role is None else leader.report.role.at_ns
+    led_ns = _later_leader_ns(report.present_term or 0, evidence, leadership)
     # Its report came after that of the new leader, so it does not just come from before the election.
-    is_deposed = leader is not None and (report.present_term or 0) < (leadership.term or 0)
-    if (
-        is_deposed
-        and evidence.is_running(member.node, report.reported_ns - NS // 2)
-        and report.reported_ns > led_ns + NS
-    ):
+    if report.reported_ns > led_ns + NS and evidence.is_running(member.node, report.reported_ns - NS // 2):
         return member.runs_but_is_lost("is not participating in the leader's term", member.own)
     return member.has(Reachability.UNKNOWN, "claims leadership, which is not confirmed", member.own)
+
+
+def _later_leader_ns(term: int, evidence: Evidence, leadership: Leadership) -> float:
+    """Return since when a later term is known to have a leader, by its report or its commits; infinity if it is not."""
+    leader = evidence.valid.get(leadership.leader or "")
+    if leader is not None and term < (leadership.term or 0):
+        return 0 if leader.report.role is None else leader.report.role.at_ns
+    # Only a term that a member is still in counts, because terms begin again in a cluster that came back empty.
+    terms = {observer.report.present_term for observer in evidence.valid.values()}
+    commits = (rise for rise in evidence.state.writes.rises if 0 < term < rise.term and rise.term in terms)
+    return min((rise.at_ns for rise in commits), default=math.inf)
 
 
 def _follower(member: _Member) -> MemberHealth | None:

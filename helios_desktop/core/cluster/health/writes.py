@@ -215,12 +215,13 @@ class _Facts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """All members that report follow in the term of the last write, and cannot say whether a leader is there."""
-        return bool(self.history.rises) and all(
-            not observer.capabilities.names_leader
-            and observer.report.has_role(Role.FOLLOWER)
-            and observer.report.present_term == self.history.rises[-1].term
-            for observer in self.evidence.valid.values()
+        """The members in the latest term follow, in the term of the last write, and cannot say if a leader is there."""
+        observers = self.evidence.valid.values()
+        term = max(observer.report.present_term or 0 for observer in observers)
+        return [rise.term for rise in self.history.rises[-1:]] == [term] and all(
+            not observer.capabilities.names_leader and observer.report.has_role(Role.FOLLOWER)
+            for observer in observers
+            if observer.report.present_term in (None, term)
         )
 
     @cached_property
