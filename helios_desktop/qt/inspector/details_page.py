@@ -247,17 +247,20 @@ class DetailsText(QTextBrowser):
             block = block.next()
 
     def _mark(self, *, scrolls: bool) -> None:
-        block, keys = self.document().begin(), list[str]()
+        """Highlight only the last line that matches. A message can repeat a key, and each change costs a layout."""
+        block, keys, found = self.document().begin(), list[str](), None
         while self.marked and block.isValid():
             line = block.text()
             keys[(len(line) - len(line.lstrip())) // 2 :] = [line.partition('": ')[0].lstrip(' "')]
             if keys[-len(self.marked) :] == self.marked:
-                highlight = QTextBlockFormat()
-                highlight.setBackground(self._view.theme.dialog_button)
-                QTextCursor(block).mergeBlockFormat(highlight)
-                if scrolls:
-                    self.setTextCursor(QTextCursor(block.next()))  # so that the line is not at the very edge
+                found = block
             block = block.next()
+        if found is not None:
+            highlight = QTextBlockFormat()
+            highlight.setBackground(self._view.theme.dialog_button)
+            QTextCursor(found).mergeBlockFormat(highlight)
+            if scrolls:
+                self.setTextCursor(QTextCursor(found.next()))  # so that the line is not at the very edge
 
     def show_body(self, body: str, subject: str) -> None:
         """Show this HTML. The text scrolls to its beginning only if it has another subject."""

@@ -15,6 +15,7 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import EVERYTHING
+from helios_desktop.qt.inspector.details_page import message_html
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
@@ -179,3 +180,12 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
         text = await click_value(window, shown, row, 3)
         assert f"From {name} at" in text
         assert "wal_fsync" in text
+
+
+async def test_key_that_a_message_repeats_is_highlighted_once(window: MainWindow) -> None:
+    text = window.panels.inspector.text
+    text.marked = ["a"]
+    text.show_body(message_html('{"a": 1, "a": 2, "a": 3}', "", window.view.theme), "hostile")
+    blocks = map(text.document().findBlockByNumber, range(text.document().blockCount()))
+    colour = window.view.theme.dialog_button
+    assert [block.text() for block in blocks if block.blockFormat().background().color() == colour] == ['  "a": 3']
