@@ -18,7 +18,7 @@ from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.report import Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
 _PEERS_REPORT_NS: Final = 8 * NS
@@ -301,22 +301,23 @@ def _other_claimant(member: _Member) -> MemberHealth | None:
     stopped = [other for other, observer in evidence.observers.items() if is_reported_stopped(observer)]
     if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
         return member.has(Reachability.REACHABLE, "reports that it is running", member.own)
-    led_ns = _later_leader_ns(report.present_term or 0, evidence, leadership)
+    led_ns = _later_leader_ns(report.term, evidence, leadership)
     # Its report came after that of the new leader, so it does not just come from before the election.
     if report.reported_ns > led_ns + NS and evidence.is_running(member.node, report.reported_ns - NS // 2):
         return member.runs_but_is_lost("is not participating in the leader's term", member.own)
     return member.has(Reachability.UNKNOWN, "claims leadership, which is not confirmed", member.own)
 
 
-def _later_leader_ns(term: int, evidence: Evidence, leadership: Leadership) -> float:
+def _later_leader_ns(claimed: Sourced[int] | None, evidence: Evidence, leadership: Leadership) -> float:
     """Return since when a later term is known to have a leader, by its report or its commits; infinity if it is not."""
+    term, since_ns = (0, 0) if claimed is None else (claimed.value, claimed.at_ns)
     leader = evidence.valid.get(leadership.leader or "")
     if leader is not None and term < (leadership.term or 0):
         return 0 if leader.report.role is None else leader.report.role.at_ns
-    # Only a term that a member is still in counts, because terms begin again in a cluster that came back empty.
+    # Terms begin again in a cluster that came back empty. So only commits since the claim count, in a term that lasts.
     terms = {observer.report.present_term for observer in evidence.valid.values()}
     commits = (rise for rise in evidence.state.writes.rises if 0 < term < rise.term and rise.term in terms)
-    return min((rise.at_ns for rise in commits), default=math.inf)
+    return min((rise.at_ns for rise in commits if rise.at_ns >= since_ns), default=math.inf)
 
 
 def _follower(member: _Member) -> MemberHealth | None:

@@ -179,3 +179,18 @@ def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> N
     driver.wait(1)
     assert driver.state.health.members["node1"].is_lost
     assert "node_reachable" not in types(driver.events)
+
+
+def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partitioned() -> None:
+    driver = FoldDriver(*THREE)
+    for commit in range(100, 104):
+        driver.wait(5)
+        for node in THREE:
+            driver.real_status(node, "Leader" if node == "node1" else "Follower", 5, commit)
+    driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.live("node1")
+    for _status in range(2):  # the last statuses of the others are still valid
+        driver.wait(2)
+        driver.real_status("node1", "Leader", 1, 1)
+        driver.tick()
+        assert not driver.state.health.members["node1"].is_lost
