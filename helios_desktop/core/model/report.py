@@ -213,7 +213,8 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
     """The requests of a member to one peer since its start, as reported at `at_ns`.
 
-    typical_ms: how long the peer has lately needed for `append_entries`; fastest_ms: its best time for any request
+    typical_ms: how long the peer has lately needed for `append_entries`
+    fastest_ms: its best known time for any request
     """
 
     at_ns: int

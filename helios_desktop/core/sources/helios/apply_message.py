@@ -122,6 +122,8 @@ def _with_counts(
         return (new,)
     if now_ns - last.at_ns < NS // 2:
         return known
+    # The Go gateway's minimum covers only the last hundred requests (wire.md §3.5). Without any, it is 0.
+    new = replace(new, fastest_ms=min(new.fastest_ms, last.fastest_ms or new.fastest_ms))
     return (*known[1 - KEPT_COUNTS :], new) if now_ns - last.at_ns <= _RPC_LATENCY_VALID_NS else (new,)
 
 
