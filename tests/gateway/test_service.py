@@ -298,7 +298,7 @@ async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Man
                 asked.set()
             return False
 
-        item.gateway.health.is_alive = stand_still  # type: ignore[method-assign]
+        item.gateway.health.is_alive = stand_still  # type: ignore[method-assign]  # a stand-in for this test
         async with asyncio.timeout(60):
             await asked.wait()
         assert not manager.has_more()

@@ -29,6 +29,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.examples import examples
 from tests.support.fold_driver import NS
 
@@ -87,21 +88,7 @@ statuses = st.fixed_dictionaries(
         "peers": st.lists(st.sampled_from(MEMBERS), max_size=4),
     }
 )
-types = st.sampled_from(
-    [
-        "status",
-        "status_update",
-        "state_change",
-        "peer_change",
-        "latency",
-        "uptime",
-        "snapshot",
-        "custom_metrics",
-        "error",
-        "pong",
-        "new",
-    ]
-)
+types = st.sampled_from([*SERVER_MESSAGE_TYPES, "new"])
 messages = st.one_of(
     st.builds(
         lambda kind, data, seq, prev: json.dumps({"type": kind, "data": data, "seq": seq, "prev": prev, "boot": "a"}),

@@ -33,6 +33,7 @@ async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pat
     path, states = tmp_path / "a.journal", list[ClusterState]()
     for start_s in (1_700_000_000, 1_700_000_500):
         fake = await begin(path, start_s)
+        # mypy cannot infer the type of a lambda with a default.
         fake.monitor.listen(lambda _seen, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
         fake.go_live()
         go_on(fake, 30)

@@ -215,7 +215,7 @@ class _Facts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """The members in the latest term follow, in the term of the last write, and cannot say if a leader is there."""
+        """The last write was in the latest term, and only followers that name no leader report from that term."""
         observers = self.evidence.valid.values()
         term = max(observer.report.present_term or 0 for observer in observers)
         return [rise.term for rise in self.history.rises[-1:]] == [term] and all(

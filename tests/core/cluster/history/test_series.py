@@ -170,7 +170,8 @@ def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vo
     driver.real_status("node1", "Leader")
     for votes in (2, 3, 3):
         driver.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
-    found = {(key.name, key.rpc): driver.series.get(key) for key in driver.series.keys() if key.stat == "p50"}  # noqa: SIM118
+    keys = driver.series.keys()
+    found = {(key.name, key.rpc): driver.series.get(key) for key in keys if key.stat == "p50"}
     values = {key: series.values.tolist() for key, series in found.items() if series is not None}
     assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
