@@ -35,8 +35,8 @@ async def record_an_election(path: Path) -> str:
         await demo.until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
         stopped = str(demo.monitor.state.health.leader)
         await access.fault({"fault": "stop", "node": stopped})
-        # If it is started again before that, nothing shows that it was stopped.
-        await demo.until(lambda: demo.count("leader_change") == 2 and demo.count("incident") > 0)
+        # The report describes the incident, which gets its new leader only at the tick after the election.
+        await demo.until(lambda: any(incident.new_leader for incident in demo.monitor.state.open_incidents))
         await access.fault({"fault": "start", "node": stopped})
         await demo.until(lambda: demo.count("node_reachable") > 0)
     return stopped
