@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 _ADDED_WORDS: Final = {
     "snapshot": "took a at in",
     "state_change": "became",
-    "peer_change": "was to from the cluster at",
+    "peer_change": "was to from the cluster at a voter",
     "error": "reported an",
     "node_unreachable": "became stopped responding",
     "node_reachable": "was",
@@ -33,6 +33,7 @@ _ADDED_WORDS: Final = {
 
 Only for the types that the timeline looks up in that index.
 """
+_PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
 
 
 def change_text(event: Event, subject: str) -> tuple[str, str]:
@@ -66,9 +67,8 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
-        case PeerChange(event_type="added" | "removed"):
-            verb = "added to" if body.event_type == "added" else "removed from"
-            what = f"{body.peer_id or subject} was {verb} the cluster"
+        case PeerChange() if body.event_type in _PEER_CHANGES:
+            what = f"{body.peer_id or subject} was {body.event_type} {_PEER_CHANGES[body.event_type]}"
             return what, f"at {body.peer_address}" if body.peer_address else ""
         case NodeRestarted():
             # The row has the time of the report that showed it.

@@ -112,7 +112,7 @@ _MESSAGES: Final = (
         PeerChange,
         EventType(
             Severity.NOTICE,
-            "A member was added or removed, which can change the quorum (Raft paper §6). Make sure this was "
+            "A member was added, promoted or removed, which can change the quorum (Raft paper §6). Make sure this was "
             "intended. An even number of members tolerates no more failures than one member fewer, and a new member "
             "counts only once it has caught up.",
             synonyms="quorum member membership added removed",

@@ -62,10 +62,8 @@ def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
 
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
     """What only repeats another row is a step. What looks planned, or did no harm, is no fault."""
-    if fault.cause == "leader_change":
+    if fault.cause == "leader_change" or (fault.cause == "membership_change" and fault.severity < Severity.WARNING):
         return RowKind.STEPS
-    if fault.cause == "membership_change" and fault.severity < Severity.WARNING:
-        return RowKind.MEMBERSHIP if "promoted" in fault.detail else RowKind.STEPS  # no `peer_change` says "promoted"
     is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration
     if is_repeat and any(outage.is_certain and _is_during(fault, outage) for outage in incident.outages):
         return RowKind.STEPS

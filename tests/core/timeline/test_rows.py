@@ -115,7 +115,7 @@ def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
     timeline = followed(list(observations_of(whole_history("learner"))))
     changes = [
         "m4 was added to the cluster.",
-        "The membership changed (m4 promoted).",
+        "m4 was promoted to a voter.",
         "m4 was removed from the cluster.",
     ]
     assert row_texts(timeline, RowKind.MEMBERSHIP) == changes

@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.report import Alarm, Contact, Restart, Role
 from helios_desktop.core.model.timestamps import NS
@@ -114,11 +115,12 @@ def test_learner_waits_for_its_name_in_the_list_of_another_member() -> None:
 def test_promoted_learner_votes_although_an_older_member_list_was_read_later() -> None:
     cluster = PolledCluster()
     old = [cluster.members[0], cluster.members[1] | {"isLearner": True}]
-    for number, members in ((2, cluster.members), (1, old), (1, cluster.members)):
+    for number, members in ((1, old), (2, old), (2, cluster.members), (1, old), (1, cluster.members)):
         header, address = HEADER | {"member_id": str(number)}, cluster.responding[number - 1]
         cluster.respond(address, MEMBER_LIST, {"header": header, "members": members})
         cluster.respond(address, STATUS, {"took_ms": 1, "response": {"header": header, "leader": "1", "raftTerm": "2"}})
     assert [member.is_learner for member in cluster.state.members.values()] == [False, False]
+    assert [event.body for event in cluster.events if event.type == "peer_change"] == [PeerChange("b", "promoted")]
 
 
 @pytest.mark.parametrize(

@@ -58,5 +58,5 @@ def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: in
 
 def test_member_that_gets_its_name_at_its_first_start_was_added_once() -> None:
     changes = [body for body in bodies_of("learner_and_members") if isinstance(body, PeerChange)]
-    assert [change.event_type for change in changes] == ["added", "removed"]
-    assert changes[1].peer_id == "n4"
+    assert [change.event_type for change in changes] == ["added", "promoted", "removed"]
+    assert changes[1].peer_id == changes[2].peer_id == "n4"

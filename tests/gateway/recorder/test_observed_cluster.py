@@ -19,6 +19,7 @@ from helios_desktop.cli.overview import show_overview
 from helios_desktop.core.alerts.channels import Notification
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.history.series import new_samples
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions
@@ -29,8 +30,8 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.messages import ServerError
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.messages import PeerChange, ServerError
+from helios_desktop.core.model.observation import Cause, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.feeds import DirectFeed
@@ -51,7 +52,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.backend import Extras, NodeEvent
+from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError
 from helios_gateway.overview import simulate
@@ -630,3 +631,12 @@ def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path
     before = cluster.alert_settings.heartbeat
     observed_cluster.reload_alert_settings([cluster], file)
     assert (before, cluster.alert_settings.heartbeat) == ("", "https://switch.example/")
+
+
+def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path: Path) -> None:
+    cluster = ObservedCluster(ClusterConfig("orders", (parse_address("localhost"),), ADMIN), SettingsFile(tmp_path))
+    notices: list[object] = []
+    cluster.listen(notices.append)
+    for kind in ("added", "promoted"):
+        cluster._publish(inferred("peer_change", "n4", PeerChange("n4", kind), tick(NS), None))
+    assert notices == [NodeEvent(MAIN_NODE, PeerChange("n4", "added", ""))]
