@@ -159,7 +159,7 @@ def page(present: ViewState, choices: Choices, notices: Sequence[str], width: in
     if view.first_ns is None:
         keys.append(("p", "Pause" if choices.paused is None else "Go live"))
     keys += [("?", "Help"), ("q", "Quit")]
-    return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
+    return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width, "rpe" if choices.paused is None else "re")]
 
 
 def _headline(view: ViewState, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
@@ -251,11 +251,11 @@ def _text_panel(view: ViewState, choices: Choices, width: int) -> tuple[str, lis
     return "Help", [row for keys, text in _HELP for row in wrapped(line(text), width, left((keys, BOLD), 9))]
 
 
-def _key_bar(keys: Sequence[tuple[str, str]], width: int) -> Content:
-    """Return the keys. Keys for which there is no room are only in the help."""
+def _key_bar(keys: Sequence[tuple[str, str]], width: int, spare_keys: str) -> Content:
+    """Return the keys. Those of `spare_keys` for which there is no room are only in the help."""
     roomy = line(*(line(" ", (f" {key} ", f"{BOLD} {RAISED}"), (f" {what} ", MUTED)) for key, what in keys))
-    for spare in ("Range", "Pause", "Events"):
+    for spare in spare_keys:
         if sum(len(f" {key} {what} ") for key, what in keys) > width:
-            keys = [(key, what) for key, what in keys if what != spare]
+            keys = [(key, what) for key, what in keys if key != spare]
     tight = line(*(line(" ", (key, BOLD), (f" {what} ", MUTED)) for key, what in keys))
     return left(roomy if roomy.cell_length <= width else tight, width)

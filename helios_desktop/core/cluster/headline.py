@@ -28,7 +28,6 @@ _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
 )
-NO_FAULT_LOGGED: Final = "No fault logged"
 
 
 class Summary(NamedTuple):
@@ -100,6 +99,12 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
     return None
 
 
+def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
+    """Return whether the headline names every fault of an incident."""
+    named = {(first.cause, node) for first in health.findings[:1] for node in ("", *first.nodes)}
+    return health.level is not Health.HEALTHY and all((fault.cause, fault.node) in named for fault in incident.faults)
+
+
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
     """Return when the fault began that the headline names, so that it has one duration; or else the level."""
     if health.is_partial:
@@ -147,7 +152,7 @@ def _without_logged_problem(facts: Facts) -> Summary:
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     missing = [node for node in facts.members if node not in evidence.valid]
     unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
-    return Summary(Health.UNKNOWN, NO_FAULT_LOGGED, " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
+    return Summary(Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:

@@ -36,9 +36,8 @@ def rows_of_incident(known: IncidentRow) -> Iterator[Row]:
 
 def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
     rule, node, until_ns = RULES.get(fault.cause), fault.node, fault.until_ns or known.last_ns
-    what = phrase([fault], is_present=True) if rule else f"{node or 'the cluster'}: {fault.cause_text}"
-    if node and fault.was_leader and what.startswith(f"{node} "):
-        what = f"{node}, the leader,{what.removeprefix(node)}"
+    unknown = f"{node or 'the cluster'}: {fault.cause_text}"
+    what = phrase([fault], is_present=True, is_leader=bool(node) and fault.was_leader) if rule else unknown
     is_lasting = fault.until_ns is None
     has_duration = not known.incident.is_countdown if is_lasting else _has_end(fault)
     is_seen = is_lasting or (fault.is_begin_seen and fault.is_end_seen)

@@ -8,6 +8,7 @@ from typing import Final
 
 from PySide6.QtGui import QImage
 
+from helios_desktop.core.cluster.headline import headline_covers
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
 from helios_desktop.core.cluster.incidents.description import EvidenceLine, IncidentDescription
@@ -72,7 +73,7 @@ class IncidentDetails(DetailsPage):
         is_open = not view.is_past_incident and description.incident.until_ns is None
         self.title = short(description.why or description.title)
         # The headline is about the present, and only about what matters most.
-        is_named = view.is_past_incident or (is_open and description.title == view.health.headline)
+        is_named = view.is_past_incident or (is_open and headline_covers(view.health, description.incident))
         marks = [
             DetailLine(time_text(mark.at_ns, description.zone), short(mark.what), short(mark.more))
             for mark in description.marks

@@ -7,7 +7,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtGui import QFont, QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
-from helios_desktop.core.cluster.headline import NO_FAULT_LOGGED, headline_since_ns
+from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -167,7 +167,8 @@ class Header(QFrame):
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
         headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
-        if headline.text == NO_FAULT_LOGGED and view.replay is not None and view.replay.warnings:
+        is_calm = health.level is Health.UNKNOWN and health.leader is not None  # logs prove no more than that
+        if is_calm and not view.is_past_incident and view.replay is not None and view.replay.warnings:
             headline = headline._replace(text="No incident at this time, but the logs have warnings", duration="")
         if self._is_disconnected and not view.is_paused:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")

@@ -26,6 +26,7 @@ from tests.core.cluster.incidents.test_description_demo import Demo
 from tests.core.journal.life import record
 from tests.support.etcd.real_logs import whole_history
 from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.polled_cluster import PolledCluster
 from tests.support.timelines import followed, journal_of, recorded, rows_of
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
@@ -136,6 +137,14 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
     ]
     assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]
     assert (killed[0].duration[:11], killed[1].rest) == ("at least 11", "Its end was not recorded.")
+
+
+def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
+    cluster = PolledCluster(1)
+    cluster.change("a", syncs=0, commits=False, pending=3)
+    cluster.run(8)
+    (row,) = rows_of(followed(cluster.observations), Query(frozenset({RowKind.FAULTS})))
+    assert row.subject.startswith("The disk of a, the leader, ")
 
 
 def test_different_errors_stay_and_only_neighbours_are_folded() -> None:

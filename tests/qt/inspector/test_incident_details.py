@@ -21,7 +21,8 @@ from tests.qt.rings import Ring
 from tests.qt.simulated import SimulatedFake
 from tests.support.captured_cluster import RealCluster
 from tests.support.etcd.polled import without_metrics
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import NS, FakeCluster, show
+from tests.support.polled_cluster import QUOTA, PolledCluster
 
 pytestmark = pytest.mark.slow
 Explain = Callable[[FakeCluster], IncidentDetails]
@@ -56,6 +57,17 @@ async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealC
     assert health.headline == "node-2 is probably stopped"
     for sentence in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
         assert sentence not in f"{page.title} {page.text.plain_text}"
+
+
+async def test_why_does_not_repeat_a_headline_that_has_a_detail(explain: Explain) -> None:
+    cluster, fake = PolledCluster(), FakeCluster()
+    cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=QUOTA)
+    cluster.run(6)
+    for observation in cluster.observations:
+        fake.now_s = observation.received_ns / NS
+        fake.see(observation)
+    assert fake.monitor.state.health.headline == "Writes are refused (full database)"
+    assert explain(fake).text.plain_text.lower().startswith("impact on writes")
 
 
 async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) -> None:

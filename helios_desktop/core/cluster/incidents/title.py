@@ -115,7 +115,7 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
     return f"{text}, with {plural(more, 'more fault')}" if more else text
 
 
-def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False) -> str:
+def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
     """Return the words of the rule for a part. `is_present`: in the present tense, if the part lasts."""
     rule, nodes, is_in_turn = RULES[part[0].cause], nodes_of(part), _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
@@ -125,6 +125,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False) -> s
         is_probable=not {fault.node for fault in part} <= {fault.node for fault in part if not fault.is_probable},
         is_over=not is_present or all(fault.until_ns is not None for fault in part),
         duration=duration and f" {duration}",
+        is_leader=is_leader,
     )
     if all(fault.ending is Ending.REMOVED for fault in part) and rule.ends:
         return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"

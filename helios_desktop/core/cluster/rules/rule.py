@@ -143,7 +143,7 @@ class Rule:
     """A rule. Its name, which is the cause of its incidents, is that of its file, whose docstring says when it fires.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
-    members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, and `{where}`.
+    members: `{is}`, `{was}`, `{has}`, `{its}`, `{each}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, `{where}`.
 
     reads:      the signals that its condition uses, as a phrase for `docs/rules.md`
     rank:       of two findings, the one with the lower rank explains more
@@ -300,11 +300,15 @@ class Rule:
         return replace(found, clues=(clue,))
 
     def _with_headline(self, found: Finding) -> Finding:
-        phrase = self.phrase(found.nodes, found.detail, is_probable=found.is_probable, is_over=False)
+        phrase = self.phrase(
+            found.nodes, found.detail, is_probable=found.is_probable, is_over=False, duration="", is_leader=False
+        )
         label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
         return replace(found, headline=capitalized(phrase, *found.nodes), label=label)
 
-    def phrase(self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str = "") -> str:
+    def phrase(
+        self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str, is_leader: bool
+    ) -> str:
         """Return `active` or `resolved` for these members. A `duration` begins with a space."""
         words = sentence_words(
             nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable
@@ -312,6 +316,8 @@ class Rule:
         template = self.resolved if is_over else self.active
         if not words["detail"]:  # nothing was measured
             template = template.removesuffix(" ({detail})")
+        if is_leader:
+            template = template.replace("{nodes} ", "{nodes}, the leader, ", 1)
         return template.format_map(words | {"duration": duration})
 
 
@@ -325,6 +331,7 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
         "is": "is" if is_one else "are",
         "was": "was" if is_one else "were",
         "has": "has" if is_one else "have",
+        "each": "" if is_one else "each ",
         "its": "its" if is_one else "their",
         "s": "s" if is_one else "",
         "pl": "" if is_one else "s",
