@@ -6,6 +6,7 @@ from typing import Final
 
 from PySide6.QtWidgets import QDialog, QWidget
 
+from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
@@ -14,10 +15,12 @@ from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.playback.history_bar import HistoryBar
+from helios_desktop.qt.playback.history_painting import Range
 from helios_desktop.qt.playback.notes_controller import NotesController
 from helios_desktop.qt.playback.saving_dialogs import SaveController
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
+from helios_desktop.qt.widgets.writing_dialog import default_folder
 
 _FILTERS: Final = (
     f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",
@@ -47,12 +50,12 @@ class PlaybackController:
     ) -> None:
         self._host, self._window, self._tasks, self._view, self.history_bar = host, window, tasks, view, history_bar
         self._selected, self._show_error = selected, show_error
-        self._is_opening = False
+        self._is_opening, self._last_folder, self._saved = False, "", saved
         self.notes_controller = NotesController(
             window, tasks, view, show_error=show_error, changed=view.notes_changed.emit, go=self.go_to_note
         )
         view.notes_changed.connect(history_bar.reload)
-        self.saving = SaveController(window, tasks, view, show_error, saved)
+        self.saving = SaveController(window, tasks, view, show_error, self._remember)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings and bookmarks."""
@@ -68,7 +71,7 @@ class PlaybackController:
             Action(
                 "recording.save",
                 "Sa&ve a recording…",
-                self._save,
+                lambda: self._write(self.saving.save_recording),
                 MenuSection.RECORDINGS,
                 "Ctrl+S",
                 needs=needs_history,
@@ -77,7 +80,7 @@ class PlaybackController:
             Action(
                 "recording.report",
                 "&Incident report…",
-                self._report,
+                lambda: self._write(self.saving.write_report),
                 MenuSection.RECORDINGS,
                 needs=needs_history,
                 synonyms="postmortem html export",
@@ -117,6 +120,7 @@ class PlaybackController:
     async def _open(self, paths: Sequence[Path]) -> None:
         try:
             if paths := paths or await self._ask_for_files():
+                self._last_folder = str(paths[0].parent)
                 await self._host.open_recording(*paths)
         except RecordingError as error:
             self._show_error(str(error))
@@ -126,6 +130,7 @@ class PlaybackController:
     async def _ask_for_files(self) -> list[Path]:
         dialog = FilesDialog(self._window, "Open a recording or logs")
         dialog.setNameFilters(_FILTERS)
+        dialog.setDirectory(str(default_folder(self._last_folder)))
         try:
             is_accepted = await show_dialog(dialog) == QDialog.DialogCode.Accepted
             return list(map(Path, dialog.selectedFiles())) if is_accepted else []
@@ -140,10 +145,10 @@ class PlaybackController:
         else:
             self.notes_controller.bookmark(None, self.history_bar.selected_range)
 
-    def _save(self) -> None:
-        self.saving.save_recording(
-            self.history_bar.selected_range, self.history_bar.shown_range, self._view.description
-        )
+    def _write(self, open_dialog: Callable[[Range | None, Range | None, IncidentDescription | None], object]) -> None:
+        bar = self.history_bar
+        open_dialog(bar.selected_range, bar.shown_range if bar.isVisible() else None, self._view.description)
 
-    def _report(self) -> None:
-        self.saving.write_report(self.history_bar.selected_range, self.history_bar.shown_range, self._view.description)
+    def _remember(self, path: Path) -> None:
+        self._last_folder = str(path.parent)
+        self._saved(path)

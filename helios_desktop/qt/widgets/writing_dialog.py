@@ -223,10 +223,15 @@ def row_of(*widgets: QWidget) -> QLayout:
     return row
 
 
+def default_folder(last_folder: str) -> Path:
+    """Return that folder if it exists, otherwise the user's documents or home."""
+    documents = QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation)
+    return next((Path(known) for known in (last_folder, documents) if QFileInfo(known).isDir()), Path.home())
+
+
 def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> Path:
     """Return an unused path in that folder or the user's documents, named after the cluster and the shown time."""
-    documents = QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation)
-    folder = next((Path(known) for known in (last_folder, documents) if QFileInfo(known).isDir()), Path.home())
+    folder = default_folder(last_folder)
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
     at = moment(source.now_ns(), TimeStyle.LOCAL)
     stem = first = f"{name}-{at:%Y-%m-%d-%H%M}"

@@ -9,7 +9,7 @@ import pytest
 from PySide6.QtCore import QEvent, QSettings, Qt, QUrl
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QFileDialog
 from shiboken6 import isValid
 
 from helios_desktop.core.journal.files import CancelledError
@@ -22,7 +22,7 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import answer, choose_action, click, press
+from tests.qt.user import answer, choose_action, click, opened, press
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.waiting import until
 
@@ -61,6 +61,37 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     replay = await open_replay(target, fake.monitor.config)
     window.view.navigator.open_file(replay)
     assert window.windowTitle().startswith("REPLAY")
+
+
+@pytest.mark.slow
+async def test_opening_begins_in_the_folder_for_saving(window: MainWindow, tmp_path: Path) -> None:
+    async def folder_to_open() -> Path:
+        choose_action(window.commands["recording.open"])
+        picker = await opened(window, QFileDialog)
+        folder = Path(picker.directory().absolutePath())
+        picker.reject()
+        await until(lambda: not window.playback_controller._is_opening)
+        return folder
+
+    first = await folder_to_open()
+    choose_action(window.commands["recording.save"])
+    assert Path(dialog_of(window).path.text()).parent == first
+    dialog_of(window).reject()
+    (other := tmp_path / "other").mkdir()
+    start_writing(window, "recording.save", other / "saved.helios")
+    await until(lambda: window.panels.banner.text.startswith("Saved "))
+    assert await folder_to_open() == other
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["recording.save", "recording.report"])
+@pytest.mark.parametrize("is_shown", [True, False])
+async def test_range_of_the_history_bar_is_offered_only_if_that_is_shown(
+    window: MainWindow, command: str, *, is_shown: bool
+) -> None:
+    window.panels.history_bar.setVisible(is_shown)
+    choose_action(window.commands[command])
+    assert any("history bar" in button.text() for button in dialog_of(window).spans.buttons()) is is_shown
 
 
 @pytest.mark.slow
