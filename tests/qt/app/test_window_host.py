@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.secrets import WAITING
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
@@ -159,6 +160,16 @@ async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost
     click(window.panels.banner.dismiss)
     window.pacer.refresh()
     assert window.panels.banner.text == ""
+
+
+async def test_calm_time_of_logs_points_to_their_warnings(host: WindowHost) -> None:
+    window = host.window
+    await host.open_recording(REAL / "stops.tar.xz")
+    await until(lambda: window.view.is_past_incident)
+    window.view.navigator.leave_incident()
+    assert window.view.replay is not None
+    window.view.navigator.seek(window.view.replay.first_ns + 10 * NS)
+    await until(lambda: window.panels.header.headline.text == "No incident at this time, but the logs have warnings")
 
 
 async def test_example_is_a_command_too(host: WindowHost) -> None:
