@@ -42,8 +42,7 @@ async def test_three_gateways_are_merged_and_one_can_stop() -> None:
     async with served() as (gateway, cluster), watching(gateway) as monitor:
         await until_state(monitor, lambda state: state.health.tolerance == 1)
         names = {node: parse_address(port.url).host_and_port for node, port in gateway.ports.items()}
-        assert set(monitor.state.observers) == set(names.values())
-        assert {observer.node: name for name, observer in monitor.state.observers.items()} == names
+        await until_state(monitor, lambda state: {item.node: name for name, item in state.observers.items()} == names)
         first = monitor.state.health.leader
         assert first is not None
         await cluster.apply(Stop(first))
@@ -54,8 +53,7 @@ async def test_three_gateways_are_merged_and_one_can_stop() -> None:
         await until_state(monitor, lambda state: state.health.tolerance == 0)
         await cluster.apply(Start(first))
         monitor.reconnect_now()
-        await until_state(monitor, lambda state: state.health.tolerance == 1)
-        assert not monitor.state.nodes[first].is_stale
+        await until_state(monitor, lambda state: state.health.tolerance == 1 and not state.nodes[first].is_stale)
 
 
 @pytest.mark.slow

@@ -23,8 +23,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         running = asyncio.create_task(monitor.run())
         show(window.view, monitor, demo)
         panels = window.panels
-        await until(lambda: panels.header.headline.text == "Healthy")
-        assert panels.header.live.text() == "Live"
+        await until(lambda: (panels.header.headline.text, panels.header.live.text()) == ("Healthy", "Live"))
         first = monitor.state.health.leader
         assert first is not None
         assert panels.nodes.tiles[first].tile.state == "Leader"
