@@ -53,11 +53,13 @@ async def recorded(path: Path) -> MonitorLog:
     ):
         demo = demo_client(gateway)
         # Each run contains a new member and a stopped leader, whatever else happens.
-        await recording.until(lambda: recording.count("leader_change"))
+        await recording.until(lambda: len({event.node for event in recording.events if event.type == "status"}) >= 3)
         await demo.fault({"fault": "add"})
         await recording.until(lambda: recording.count("peer_change"))
-        await demo.fault({"fault": "stop", "node": recording.monitor.state.health.leader})
-        await recording.until(lambda: recording.count("leader_lost"))
+        await demo.fault({"fault": "lose", "loss": 1.0})  # a quick election would show no time without a leader
+        await demo.fault({"fault": "stop", "node": recording.monitor.state.leaderships[-1].leader})
+        await recording.until(lambda: all(map(recording.count, EXPECTED_TYPES)))
+        await demo.fault({"fault": "heal"})
         for _ in range(FAULTS):
             with suppress(DemoError):  # not every fault is possible at any time
                 await demo.fault(random_fault(rng))
@@ -95,8 +97,6 @@ async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, mon
         check_what_is_read(reader, recording)
         check_instants(reader, states)
     await check_seeks(tmp_path / "demo.journal", recording, states)
-    missing = [kind for kind in EXPECTED_TYPES if not any(event.type == kind for event in events)]
-    assert missing == []
 
 
 def first_state(path: Path) -> ClusterState:
