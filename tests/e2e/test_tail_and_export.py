@@ -52,11 +52,12 @@ def test_tail_of_a_gateway_with_password(shell: Shell, gateway: str) -> None:
 
 def test_ctrl_c_stops_tail_with_a_summary(shell: Shell) -> None:
     with shell.start("tail", "--demo", "--json", "--periodic") as process:
-        line = process.stdout.readline()
-        while '"type":"status"' not in line:
-            line = process.stdout.readline()
+        silent = set(NODES)
+        while silent:
+            record = json.loads(process.stdout.readline())
+            silent.discard(record["reported_by"] if record["type"] == "status" else "")
         process.send_signal(signal.SIGINT)
-        rest, errors = process.communicate(timeout=60)
+        rest, errors = process.stdout.read(), process.stderr.read()  # `communicate` would skip what is buffered
     assert process.returncode == 130
     assert "is leader in term" in errors
     assert len(errors.splitlines()) == 4  # and a line on the data quality of each node
