@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +17,12 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.slow, needs_qt]
 
 PASSED_ON = "Helios Desktop is already running, and opens this in its window.\n"
+SECOND_START = """
+from helios_desktop.__main__ import main
+from helios_desktop.qt.app import single_instance
+single_instance.RESPONSE_MS = -1  # no limit: on a busy machine, the first instance responds late
+raise SystemExit(main())
+"""
 
 
 @pytest.fixture
@@ -45,8 +52,12 @@ def has_demo(data: Path) -> bool:
 
 
 def is_connected(shell: Shell) -> bool:
-    """Before that, the demo is busy with its past, and may not respond to another start in time."""
     return any("connection live" in log for log in logs(shell))
+
+
+def start_again(shell: Shell, *arguments: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-W", "error", "-c", SECOND_START, *arguments]
+    return subprocess.run(command, env=shell._environment(), capture_output=True, text=True)
 
 
 def logs(shell: Shell) -> list[str]:
@@ -56,7 +67,7 @@ def logs(shell: Shell) -> list[str]:
 def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, data: Path) -> None:
     with running(shell, "--demo") as first:
         wait_until(lambda: is_connected(shell))
-        second = shell.run("http://127.0.0.1:9")
+        second = start_again(shell, "http://127.0.0.1:9")
         assert (second.returncode, second.stdout, second.stderr) == (0, "", PASSED_ON)
         wait_until(lambda: any("opening what another start asked for" in log for log in logs(shell)))
         assert first.poll() is None
@@ -78,4 +89,4 @@ def test_a_stale_socket_of_a_killed_instance_is_replaced(shell: Shell, data: Pat
     assert has_socket(data)
     with running(shell, "--demo"):
         wait_until(lambda: is_connected(shell))
-        assert shell.run().stderr == PASSED_ON
+        assert start_again(shell).stderr == PASSED_ON

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.conftest import Shell
-from tests.e2e.test_single_instance import is_connected, logs
+from tests.e2e.test_single_instance import SECOND_START, is_connected, logs
 from tests.support.programs import missing, needs_qt, skip_unless_ci
 
 pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
@@ -27,12 +27,6 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.real_server, needs_qt]
 
 NOBODY = 65534
-SECOND_START = """
-from helios_desktop.__main__ import main
-from helios_desktop.qt.app import single_instance
-single_instance.RESPONSE_MS = -1  # no limit: on a busy machine, the first instance responds late
-raise SystemExit(main())
-"""
 
 
 @contextmanager

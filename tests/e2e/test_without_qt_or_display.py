@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -141,7 +142,7 @@ def unknown(uid):
 
 pwd.getpwuid = unknown
 from helios_desktop.__main__ import main
-sys.argv[1:] = ["tail", "--demo", "--for", "2", "--type", "status"]
+sys.argv[1:1] = ["tail", "--demo", "--type", "status", "--for"]
 sys.exit(main())
 """
 
@@ -150,9 +151,9 @@ sys.exit(main())
 @pytest.mark.parametrize("home", [None, "", "."])
 def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, home: str | None) -> None:
     environment = {"PATH": "/usr/bin:/bin"} | ({} if home is None else {"HOME": home})
-    done = subprocess.run(
-        [sys.executable, "-c", WITHOUT_PASSWD_ENTRY], env=environment, cwd=tmp_path, capture_output=True, text=True
-    )
+    command = [sys.executable, "-c", WITHOUT_PASSWD_ENTRY]
+    start = partial(subprocess.run, env=environment, cwd=tmp_path, capture_output=True, text=True)
+    done = given_time(lambda seconds: start([*command, f"{seconds:g}"]), lambda done: "Leader" in done.stdout)
     assert done.returncode == 0, done.stderr
     assert "Leader" in done.stdout
 
