@@ -128,6 +128,7 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
     await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the right value").decode()})
     damaged = cluster.members["n3"]
     await until(lambda: _database(tmp_path).read_bytes().count(b"the right value") > 0)
+    await cluster.defragment(damaged)  # waits for the commit: a value is in the file before that
     damaged.kill()
     _database(tmp_path).write_bytes(_database(tmp_path).read_bytes().replace(b"the right value", b"the wrong value"))
     cluster.restart(damaged)
@@ -149,6 +150,7 @@ async def test_revision_that_prevents_a_comparison_is_the_difference(
     await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the first value").decode()})
     damaged, database = cluster.members["n3"], _database(tmp_path)
     await until(lambda: b"the first value" in database.read_bytes())
+    await cluster.defragment(damaged)  # waits for the commit
     damaged.kill()
     async with monitored(cluster) as (monitor, _incidents):
         await until(lambda: monitor.state.health.leader in {"n1", "n2"})
