@@ -202,7 +202,7 @@ async def test_ready_callbacks_run_in_order_unless_cancelled(qapp: QApplication)
     loop.call_soon(loop.call_soon, seen.append, 3)
     loop.call_soon(seen.append, 2)
     cancelled.cancel()
-    await asyncio.sleep(0.01)
+    await until(lambda: 3 in seen)
     assert seen == [1, 2, 3]
 
 
@@ -225,7 +225,7 @@ async def test_callbacks_run_while_one_of_them_runs_qts_loop(qapp: QApplication)
 
     loop.call_soon(nest)
     loop.call_soon(seen.append, "next")
-    await asyncio.sleep(0.01)
+    await until(lambda: "nested" in seen)
     assert seen == ["next", "nested"]
 
 

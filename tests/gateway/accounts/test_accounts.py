@@ -37,6 +37,7 @@ from helios_gateway.accounts.accounts import (
 )
 from tests.gateway.accounts.passwords import CHEAP, SECRET, WatchedPasswords
 from tests.support.systems import posix_files, removes_open_file
+from tests.support.waiting import until
 
 
 def add(database: AccountDatabase, username: str = "ada", role: AccountRole = AccountRole.ADMIN) -> None:
@@ -222,7 +223,7 @@ async def test_two_passwords_are_hashed_concurrently(
     add(database)
     passwords.may_go.clear()
     verifying = [asyncio.create_task(file.verify("ada", SECRET)) for _ in range(10)]
-    assert await asyncio.to_thread(passwords.is_asked.wait, 20)
+    await until(lambda: len(passwords.threads) > 1)
     passwords.may_go.set()
     assert await asyncio.gather(*verifying) == [Account("ada", AccountRole.ADMIN, 1)] * 10
     assert len(passwords.threads) == 2
