@@ -14,6 +14,7 @@ import pytest
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
+from tests.support.etcd.cluster import free_port
 from tests.support.gateway import next_of, serving
 from tests.support.systems import posix_processes
 from tests.support.waiting import until
@@ -192,8 +193,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
 
 @pytest.mark.slow
 async def test_closed_standard_output_does_not_stop_the_command() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     reading, writing = os.pipe()
     os.close(reading)
     process = await asyncio.create_subprocess_exec(

@@ -61,6 +61,7 @@ from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.support.etcd.cluster import free_port
 from tests.support.gateway import log_in, next_of
 from tests.support.journal_checks import check_whole
 from tests.support.monitors import live_monitor, monitoring
@@ -78,7 +79,7 @@ class Observed:
         self.nodes = nodes
         self.cluster = cluster
         self.journals = journals
-        self.port = 0
+        self.port = free_port()
 
     @asynccontextmanager
     async def serving(self) -> AsyncIterator[Gateway]:
@@ -86,7 +87,6 @@ class Observed:
         options = GatewayOptions(DEMO_ACCOUNTS, port=self.port, limits=Limits(status_s=0.2, latency_s=0.2))
         gateway = Gateway({"orders": self.cluster}, options)
         async with gateway.serving():
-            self.port = gateway.ports[""].number
             await until(
                 lambda: len(self.cluster.members()) == 3 and all(map(self.cluster.is_running, self.nodes.members()))
             )
