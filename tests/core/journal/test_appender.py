@@ -40,6 +40,12 @@ def impatience(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.IDLE_S", 0.05)
 
 
+@pytest.fixture
+def no_idle_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the writer from creating its file again while the test removes or replaces it."""
+    monkeypatch.setattr("helios_desktop.core.journal.writer_thread.IDLE_S", 3_600)
+
+
 class _Switch:
     """Raises an error while it is on."""
 
@@ -181,7 +187,7 @@ async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
 
 
 @removes_open_file
-async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
+async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path, no_idle_checks: None) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(5))
@@ -330,7 +336,9 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("is_folder", [False, True], ids=["file", "folder"])
 @removes_open_file
-async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path, is_folder: bool) -> None:
+async def test_deleted_journal_is_created_again_with_a_checkpoint(
+    tmp_path: Path, no_idle_checks: None, is_folder: bool
+) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
@@ -352,7 +360,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
 
 
 @removes_open_file
-async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path) -> None:
+async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path, no_idle_checks: None) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
         writer = Writer(connection)
@@ -370,7 +378,7 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
 
 
 @removes_open_file
-async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path) -> None:
+async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path, no_idle_checks: None) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
         writer = Writer(connection)
