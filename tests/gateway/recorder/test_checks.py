@@ -112,7 +112,7 @@ async def test_cluster_whose_members_are_all_down_is_observed(
     orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
 ) -> None:
     async with serving(tmp_path, orders) as gateway:
-        await until(lambda: gateway.health.is_ready() and overview_of(gateway)["health"] == "healthy")
+        await until(lambda: gateway.health.is_ready() and all(map(gateway.cluster.is_running, nodes.members())))
         for node in nodes.members():
             nodes.inject(Stop(node))
         await until(lambda: not any(map(gateway.cluster.is_running, nodes.members())))
