@@ -227,16 +227,19 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     """What a member reports about the messages from a peer from which it expects some.
 
-    contact_ns:   a message arrived at this time or later; None if none is known
+    contact_ns: a message arrived at this time or later; None if none is known
     quiet_ns:   none has arrived since this time; None if that is unknown
-    is_failing:   its last requests have failed
-    counts:       from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
+    is_failing: its last requests have failed
+    counts:     from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
+    errors:     how many requests have failed in a row; failed_ns: when a report last had more of them
     """
 
     contact_ns: int | None = None
     quiet_ns: int | None = None
     is_failing: bool = False
     counts: tuple[RequestCounts, ...] = ()
+    errors: int = 0
+    failed_ns: int | None = None
 
 
 class DiskWrites(Struct, frozen=True, gc=False):

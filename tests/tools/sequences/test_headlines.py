@@ -68,7 +68,23 @@ def test_outage_through_a_follower_has_an_incident() -> None:
 
 def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_watched() -> None:
     _truth, _rows, history = replayed("go-only-leader-watched")
-    assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1", "node-3")]
+    # One report earlier, the leader itself could have been cut off.
+    assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1",), ("node-1", "node-3")]
+
+
+@pytest.mark.parametrize("name", ["go-follower-cut-off-while-one-is-down", "go-leader-cut-off-then-split-brain"])
+def test_member_that_is_cut_off_while_another_is_down_is_named_until_it_is_back(name: str) -> None:
+    truth, rows, _history = replayed(name)
+    cut = truth.faults[-1]
+    seen = [row.members[cut.node] for row in between(rows, cut.since, cut.until)]
+    assert [reachability for reachability, _same in groupby(seen)] == ["reachable", "unknown", "partitioned"]
+
+
+def test_two_leaders_in_one_term_are_a_split_brain() -> None:
+    # Unplanned: when the network healed, n1 and n2 both logged “Entering leader state [term 10]”.
+    truth, rows, _history = replayed("go-leader-cut-off-then-split-brain")
+    headlines = {row.text.partition(".")[0] for row in between(rows, truth.faults[-1].until + 10, truth.end)}
+    assert headlines == {"Split brain: n1 and n2 each claim leadership"}
 
 
 def test_members_that_were_down_from_the_start_are_no_later_news() -> None:

@@ -29,6 +29,17 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     ],
     # The monitor starts 8 s after the leader was cut off, and believes it until the first write of the next term.
     "go-leader-cut-off-successor-not-watched": ["false statement: n2 is reachable (4 s between 2 and 5 s)"],
+    # Nobody who is watched reports that n2 is back.
+    "go-only-leader-watched-and-cut-off": [
+        "wrong time: n2 unreachable (from 22 s)",
+        "false statement: writes work (1 s between 47 and 47 s)",
+    ],
+    # The judge's mistakes: it knows only the planned faults, but the split brain is real. See `test_headlines.py`.
+    "go-leader-cut-off-then-split-brain": [
+        "wrong cause: partition of n1 (41 to 86 s) is called split_brain",
+        "wrong time: n1 split_brain (from 89 s)",
+        "healthy member blamed: n2 split_brain (from 89 s)",
+    ],
     # A partition is missed beside another fault.
     "seed 1": ["missed: partition of node1 (51 to 64 s)"],
 }

@@ -18,17 +18,17 @@ _STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after th
 class PeerContact(Struct, frozen=True, gc=False):
     """Whether a member receives the messages that it expects from a peer.
 
-    is_lost:   None if the report proves nothing
-    silent_ns: for how long messages were due and none arrived, when that was reported
+    is_lost:    None if the report proves nothing
+    silent_ns:  for how long messages were due and none arrived, when that was reported
     contact_ns: a message arrived at this time or later
-    is_failing: its requests end with errors, and do not just hang
+    hung_ns:    for how much of the silence its requests have not even been refused; 0 while they are
     """
 
     is_lost: bool | None
     silent_ns: int
     contact_ns: int | None
     observation: Observation
-    is_failing: bool
+    hung_ns: int
 
 
 class Evidence:
@@ -199,7 +199,11 @@ class Evidence:
                 is_lost = None  # there was no message yet
             elif is_lost and asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing:
                 is_lost = None
-            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, contact.is_failing)
+            unfailed_ns = contacts.at_ns - (contact.failed_ns or 0)
+            # A leader asks many times between two reports, but a candidate may not have asked at all.
+            is_refused = unfailed_ns < (observer.valid_ns if is_asking else NS)
+            hung_ns = 0 if is_refused else min(silent_ns, unfailed_ns)
+            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, hung_ns)
 
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the first attempt to reach this member, or any, has not ended or not begun.

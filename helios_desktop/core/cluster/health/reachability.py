@@ -49,7 +49,8 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
         return before if _checked_ns(member) < checked_ns else member
     observer = evidence.valid.get(member.id)
     is_back = observer is not None and (observer.freshness.steady_ns or 0) > (before.since_ns or 0)
-    is_still_silent = member.since_ns is not None or evidence.capabilities.is_own_process
+    follows_nobody = observer is not None and not observer.report.has_role(Role.FOLLOWER)
+    is_still_silent = member.since_ns is not None or evidence.capabilities.is_own_process or follows_nobody
     return before if is_still_silent and not is_back else member
 
 

@@ -84,26 +84,46 @@ def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
     """Return the member whose report shows whether `node` responds: the leader, or without one, any other; or "".
 
     A member that reaches no majority may be the one that is cut off. So its report counts only for peers that do not
-    report to the monitor either, or if it has not lost them all alike.
+    report to the monitor either, if it has not lost them all alike, or if it gets answers that the peer does not.
     """
     if leadership.leader in evidence.valid:
         return "" if leadership.gets_no_responses else leadership.leader
-    if leadership.exists or node in evidence.valid:
+    if leadership.exists:
         return ""
     others = (other for other in evidence.valid if node in evidence.contacts(other))
+    if node in evidence.valid:
+        return next((other for other in others if _has_better_network(other, node, evidence)), "")
     return next((other for other in others if evidence.is_watched(node) or _tells_peers_apart(other, evidence)), "")
 
 
 def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
     """Return whether a member lost its peers in different ways, or as leader at different times.
 
-    One that is cut off loses all at once, and in the same way.
+    One that is cut off loses all at once, and even the refusals of a peer that was down before end then.
+    Runs: `go-only-leader-watched`, `go-only-leader-watched-and-cut-off`.
     """
+    exact_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
     lost = [contact for contact in evidence.contacts(witness).values() if contact.is_lost]
-    silences_ns = [contact.silent_ns for contact in lost] or [0]
-    is_apart = max(silences_ns) - min(silences_ns) > evidence.capabilities.contact_timeout_ns
-    is_leader = evidence.valid[witness].report.has_role(Role.LEADER)
-    return (is_leader and is_apart) or len({contact.is_failing for contact in lost}) > 1
+    silences_ns = [contact.hung_ns or contact.silent_ns for contact in lost if contact.silent_ns > exact_ns]
+    if len(silences_ns) < 2:
+        return False
+    is_apart = evidence.valid[witness].report.has_role(Role.LEADER) and max(silences_ns) - min(silences_ns) > exact_ns
+    return is_apart or len({contact.hung_ns > 0 for contact in lost}) > 1
+
+
+def _has_better_network(witness: str, node: str, evidence: Evidence) -> bool:
+    """Return whether the requests between two members hang, and only the witness gets answers from any other.
+
+    A refusal is an answer too: it has crossed the network.
+    Runs: `go-follower-cut-off-while-one-is-down`, `go-leader-cut-off-then-split-brain`.
+    """
+
+    def answering(member: str) -> set[str]:
+        contacts = evidence.contacts(member).items()
+        return {peer for peer, contact in contacts if contact.is_lost is False or not contact.hung_ns}
+
+    is_asking = not evidence.valid[node].report.has_role(Role.FOLLOWER)
+    return is_asking and not answering(node) and bool(answering(witness)) and node not in answering(witness)
 
 
 def _reachable_until_ns(node: str, evidence: Evidence) -> int:
@@ -304,7 +324,7 @@ def _other_claimant(member: _Member) -> MemberHealth | None:
     led_ns = _later_leader_ns(report.term, evidence, leadership)
     # Its report came after that of the new leader, so it does not just come from before the election.
     if report.reported_ns > led_ns + NS and evidence.is_running(member.node, report.reported_ns - NS // 2):
-        return member.runs_but_is_lost("is not participating in the leader's term", member.own)
+        return member.runs_but_is_lost("is not participating in the leader's term", member.own, int(led_ns) or None)
     return member.has(Reachability.UNKNOWN, "claims leadership, which is not confirmed", member.own)
 
 

@@ -96,17 +96,25 @@ def apply_contacts(
     contacts, known = {}, {} if report.contacts is None else report.contacts.value
     by_rpc = _latency_by_rpc(report.latency, observation.received_ns)
     for name, peer in peers.items():
-        last_s, is_failing = peer.last_contact_unix, peer.reachable is False
+        last_s, before = peer.last_contact_unix, known.get(name, Contact())
+        contact = _with_errors(before, peer, observation.received_ns)
         if last_s is None:
-            contacts[name] = Contact(is_failing=is_failing)
+            contacts[name] = contact
         elif last_s <= 0:
-            contacts[name] = Contact(quiet_ns=0, is_failing=is_failing)
+            contacts[name] = replace(contact, quiet_ns=0)
         else:
             last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
             entries = peer.append_entries or (by_rpc[name].append_entries if name in by_rpc else None)
-            counts = _with_counts(known[name].counts if name in known else (), peer, entries, observation.received_ns)
-            contacts[name] = Contact(last_ns, last_ns, is_failing, counts)
+            counts = _with_counts(before.counts, peer, entries, observation.received_ns)
+            contacts[name] = replace(contact, contact_ns=last_ns, quiet_ns=last_ns, counts=counts)
     return replace(report, contacts=Sourced(contacts, observation))
+
+
+def _with_errors(before: Contact, peer: PeerLatency, now_ns: int) -> Contact:
+    # `reachable` stays false when refusals give way to silence. Only a rising count shows that they continue.
+    errors, is_failing = peer.consecutive_errors, peer.reachable is False
+    has_failed = is_failing if errors is None else errors > before.errors
+    return Contact(is_failing=is_failing, errors=errors or 0, failed_ns=now_ns if has_failed else before.failed_ns)
 
 
 def _with_counts(
