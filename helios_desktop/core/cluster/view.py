@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.headline import sum_up, sum_up_connections
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
-from helios_desktop.core.cluster.health.members import Members, after_member_list, forget_old_changes, with_change
+from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
 from helios_desktop.core.cluster.health.outages import track_majority, track_progress, track_verdict, update_outages
 from helios_desktop.core.cluster.health.proved import look_back, proved_outages
@@ -22,7 +22,6 @@ from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
 from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import update_incidents
-from helios_desktop.core.cluster.ingest.duplicates import SAME_CHANGE_WITHIN_NS
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
@@ -50,7 +49,6 @@ from helios_desktop.core.model.health import (
     Writes,
 )
 from helios_desktop.core.model.incident import Votes
-from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import MONITOR, Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -84,7 +82,6 @@ def after_report(
             state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
-        changes += (PeerChange(node, "promoted") for node in state.members if _is_promoted(node, members, state))
         events += (inferred("peer_change", change.peer_id, change, observation, old.last_report) for change in changes)
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
@@ -103,13 +100,6 @@ def after_report(
         return state, events
     state, found = update_view(state, observation, old.last_report)
     return state, events + found
-
-
-def _is_promoted(node: str, before: Members, state: ClusterState) -> bool:
-    """Return whether a learner has become a voter. A list that was read late can show it as a learner once more."""
-    known = state.pending_events.get(("peer_change", node, "promoted"))
-    is_new = known is None or state.now_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS
-    return is_new and node in before and bool(before[node].is_learner) and not state.members[node].is_learner
 
 
 def _updated_ns(state: ClusterState) -> int:

@@ -231,7 +231,7 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     quiet_ns:   none has arrived since this time; None if that is unknown
     is_failing: its last requests have failed
     counts:     from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
-    errors:     how many requests have failed in a row; failed_ns: when a report last had more of them
+    errors:     how many requests have failed in a row; refused_ns: when a report last had new refusals among them
     """
 
     contact_ns: int | None = None
@@ -239,7 +239,7 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     is_failing: bool = False
     counts: tuple[RequestCounts, ...] = ()
     errors: int = 0
-    failed_ns: int | None = None
+    refused_ns: int | None = None
 
 
 class DiskWrites(Struct, frozen=True, gc=False):

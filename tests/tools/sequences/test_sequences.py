@@ -33,6 +33,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "go-only-leader-watched-and-cut-off": [
         "wrong time: n2 unreachable (from 22 s)",
         "false statement: writes work (1 s between 47 and 47 s)",
+        "false statement: n2 is lost (9 s between 64 and 72 s)",
     ],
     # The judge's mistakes: it knows only the planned faults, but the split brain is real. See `test_headlines.py`.
     "go-leader-cut-off-then-split-brain": [

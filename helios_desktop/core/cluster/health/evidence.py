@@ -199,10 +199,10 @@ class Evidence:
                 is_lost = None  # there was no message yet
             elif is_lost and asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing:
                 is_lost = None
-            unfailed_ns = contacts.at_ns - (contact.failed_ns or 0)
+            refusal_age_ns = contacts.at_ns - (contact.refused_ns or 0)
             # A leader asks many times between two reports, but a candidate may not have asked at all.
-            is_refused = unfailed_ns < (observer.valid_ns if is_asking else NS)
-            hung_ns = 0 if is_refused else min(silent_ns, unfailed_ns)
+            is_refused = refusal_age_ns < (observer.valid_ns if is_asking else NS)
+            hung_ns = 0 if is_refused else min(silent_ns, refusal_age_ns)
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, hung_ns)
 
     def is_connecting(self, node: str | None = None) -> bool:

@@ -67,7 +67,10 @@ def after_member_list(
     if listed == state.members and not state.changes and all(member.member_id for member in listed.values()):
         return state, []
     is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
+    learners = _learner_ids(state.members) & _learner_ids(earlier or {})
     state = _with_details(state, listed, after, is_current=is_leader or (earlier is not None and earlier != listed))
+    learners -= _learner_ids(state.members)
+    promoted = [PeerChange(node, "promoted") for node, member in state.members.items() if member.member_id in learners]
     names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     listed, known = _renamed(listed, names), state.members.keys()
     earlier = None if earlier is None else _renamed(earlier, names)
@@ -95,7 +98,7 @@ def after_member_list(
     members = {node: member for node, member in state.members.items() if node not in removed}
     members |= {node: listed[node] for node in added}
     if not (added or removed) or len(members) > MAX_MEMBERS:
-        return state, []
+        return state, promoted
     state = _with_members(state, members)
     if earlier is None:
         return state, []  # the first list of an observer: nothing has changed
@@ -105,7 +108,11 @@ def after_member_list(
     for change in changes:
         after_ns = before.report.reported_ns
         state = with_change(state, MemberChange(change.event_type, change.peer_id, after_ns, state.now_ns))
-    return state, changes
+    return state, promoted + changes
+
+
+def _learner_ids(members: Members) -> set[str]:
+    return {member.member_id for member in members.values() if member.is_learner and member.member_id}
 
 
 def _listed(observer: ObserverState) -> Members | None:
@@ -129,7 +136,9 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
         new = names.get(known.member_id) or listed.get(node) or known
         if new.is_started < known.is_started or (not is_current and new.is_started == known.is_started):
             new = replace(known, address=known.address or new.address)
-        is_learner = known.is_learner if new.is_learner is None else new.is_learner
+        # A voter never becomes a learner again, so such a list is from before its promotion.
+        is_voter = known.is_learner is False and known.member_id and known.member_id == new.member_id
+        is_learner = known.is_learner if new.is_learner is None or is_voter else new.is_learner
         role = observer.report.role
         if node == observer.node and role is not None and role.value is not Role.UNKNOWN and not new.member_id:
             is_learner = role.value is Role.LEARNER

@@ -83,8 +83,8 @@ def assess_member(node: str, evidence: Evidence, leadership: Leadership) -> Memb
 def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
     """Return the member whose report shows whether `node` responds: the leader, or without one, any other; or "".
 
-    A member that reaches no majority may be the one that is cut off. So its report counts only for peers that do not
-    report to the monitor either, if it has not lost them all alike, or if it gets answers that the peer does not.
+    A member that reaches no majority may be the one that is cut off. So its report counts only for a peer that is lost
+    already, or does not report to the monitor either, or if the answers that it gets tell the two cases apart.
     """
     if leadership.leader in evidence.valid:
         return "" if leadership.gets_no_responses else leadership.leader
@@ -93,7 +93,9 @@ def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
     others = (other for other in evidence.valid if node in evidence.contacts(other))
     if node in evidence.valid:
         return next((other for other in others if _has_better_network(other, node, evidence)), "")
-    return next((other for other in others if evidence.is_watched(node) or _tells_peers_apart(other, evidence)), "")
+    before = evidence.state.health.members.get(node)
+    is_confirmed = evidence.is_watched(node) or (before is not None and before.is_lost)
+    return next((other for other in others if is_confirmed or _tells_peers_apart(other, evidence)), "")
 
 
 def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
@@ -122,8 +124,12 @@ def _has_better_network(witness: str, node: str, evidence: Evidence) -> bool:
         contacts = evidence.contacts(member).items()
         return {peer for peer, contact in contacts if contact.is_lost is False or not contact.hung_ns}
 
-    is_asking = not evidence.valid[node].report.has_role(Role.FOLLOWER)
-    return is_asking and not answering(node) and bool(answering(witness)) and node not in answering(witness)
+    report = evidence.valid[node].report
+    if report.role is None or report.role.value is Role.FOLLOWER:
+        return False
+    # A Go gateway has no figures until one of its requests has ended, but a new role needs a whole report too.
+    has_asked = report.reported_ns - report.role.at_ns > evidence.capabilities.status_period_ns + NS
+    return has_asked and not answering(node) and bool(answering(witness)) and node not in answering(witness)
 
 
 def _reachable_until_ns(node: str, evidence: Evidence) -> int:

@@ -38,6 +38,8 @@ _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
 _LATE_MS: Final = 250.0  # no shorter round trip counts as slow
+_TIMED_OUT_NS: Final = 30 * NS
+"""Errors after a longer silence are timeouts, not refusals. Our choice: on the Go server, they take two minutes."""
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """A peer that takes so long counts as lost."""
 
@@ -97,7 +99,7 @@ def apply_contacts(
     by_rpc = _latency_by_rpc(report.latency, observation.received_ns)
     for name, peer in peers.items():
         last_s, before = peer.last_contact_unix, known.get(name, Contact())
-        contact = _with_errors(before, peer, observation.received_ns)
+        contact = _with_errors(before, peer, report.role.at_ns, observation.received_ns)
         if last_s is None:
             contacts[name] = contact
         elif last_s <= 0:
@@ -110,11 +112,12 @@ def apply_contacts(
     return replace(report, contacts=Sourced(contacts, observation))
 
 
-def _with_errors(before: Contact, peer: PeerLatency, now_ns: int) -> Contact:
+def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) -> Contact:
     # `reachable` stays false when refusals give way to silence. Only a rising count shows that they continue.
-    errors, is_failing = peer.consecutive_errors, peer.reachable is False
-    has_failed = is_failing if errors is None else errors > before.errors
-    return Contact(is_failing=is_failing, errors=errors or 0, failed_ns=now_ns if has_failed else before.failed_ns)
+    errors, answered_ns = peer.consecutive_errors or 0, max(role_ns, before.contact_ns or 0, before.refused_ns or 0)
+    is_refused = errors > before.errors and now_ns - answered_ns < _TIMED_OUT_NS
+    refused_ns = now_ns if is_refused else before.refused_ns
+    return Contact(is_failing=peer.reachable is False, errors=errors, refused_ns=refused_ns)
 
 
 def _with_counts(

@@ -8,6 +8,7 @@ from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import viewed, watched
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
+from tests.support.polled_cluster import PolledCluster
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
@@ -136,3 +137,16 @@ def test_role_history_follows_a_member_that_gets_its_name(name: str) -> None:
     for node, member in state.members.items():
         kept_ns = {span.since_ns for span in state.role_spans[node]}
         assert {begins_ns[node], begins_ns.get(member.member_id, begins_ns[node])} <= kept_ns
+
+
+def test_promotion_is_not_repeated_when_a_member_catches_up() -> None:
+    cluster = PolledCluster(3, 0)
+    cluster.change("c", is_learner=True)
+    cluster.run(3)
+    cluster.change("c", is_learner=False)
+    cluster.run(40)
+    cluster.change("c", is_learner=True)
+    cluster._respond_status(cluster.members["b"])
+    cluster.change("c", is_learner=False)
+    cluster.run(3)
+    assert [event.body for event in cluster.events if event.type == "peer_change"] == [PeerChange("c", "promoted")]

@@ -16,21 +16,28 @@ def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> Non
 
 
 @pytest.mark.parametrize(
-    ("refused", "partitioned"),
-    [({"node1"}, {"node2"}), ({"node2"}, {"node1"}), ({"node1", "node2"}, set()), (set(), set())],
+    ("failing", "first_step", "partitioned"),
+    [
+        ({"node1"}, 0, {"node2"}),
+        ({"node2"}, 0, {"node1"}),
+        ({"node1", "node2"}, 0, set()),
+        (set(), 0, set()),
+        pytest.param({"node1"}, 12, set(), id="errors after a minute are timeouts"),
+    ],
 )
 def test_of_two_nodes_without_contact_the_one_that_a_stopped_node_no_longer_refuses_is_partitioned(
-    refused: set[str], partitioned: set[str]
+    failing: set[str], first_step: int, partitioned: set[str]
 ) -> None:
-    driver, silent = FoldDriver("node1", "node2"), {"last_contact_unix": START_S}
-    for step in range(2, 9):
+    driver, silent, found = FoldDriver("node1", "node2"), {"last_contact_unix": START_S}, set[str]()
+    for step in range(2, 18):
         driver.wait(STATUS_PERIOD_S)
         for node, role, term, other in (("node1", "Leader", 1, "node2"), ("node2", "Candidate", step, "node1")):
             driver.real_status(node, role, term, commit=100, members=THREE)
-            stopped = peer("node3", reachable=False, errors=5 * step if node in refused else 5)
+            stopped = peer("node3", reachable=False, errors=step if node in failing and step > first_step else 1)
             driver.frame(node, "latency", latency(peer(other) | silent, stopped | silent))
-    members = viewed(driver).health.members
-    assert {node for node, member in members.items() if member.reachability is Reachability.PARTITIONED} == partitioned
+        members = viewed(driver).health.members.items()
+        found |= {node for node, member in members if member.reachability is Reachability.PARTITIONED}
+    assert found == partitioned
 
 
 def test_node_without_any_report_is_unreachable() -> None:
