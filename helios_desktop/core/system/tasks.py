@@ -7,7 +7,7 @@
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
 from typing import Any, Final, TypeVar
 
@@ -36,9 +36,9 @@ async def shielded(future: asyncio.Future[T]) -> T:
     return future.result()
 
 
-async def uninterrupted(coroutine: Coroutine[Any, Any, None]) -> None:
-    """Run a coroutine to its end. If this task is cancelled meanwhile, that takes effect afterwards."""
-    task, is_cancelled = asyncio.create_task(coroutine), False
+async def uninterrupted(work: Awaitable[object]) -> None:
+    """Await something to its end. If this task is cancelled meanwhile, that takes effect afterwards."""
+    task, is_cancelled = asyncio.ensure_future(work), False
     while not task.done():
         try:
             await asyncio.wait({task})

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
 from helios_desktop.core.system.portable import IS_WINDOWS
-from helios_desktop.core.system.tasks import run_until_first_end
+from helios_desktop.core.system.tasks import run_until_first_end, uninterrupted
 from helios_desktop.etcd.ssh.askpass import SshQuestion
 from helios_desktop.etcd.ssh.errors import login_failure, needs_password, sudo_failure
 from helios_desktop.etcd.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel
@@ -392,7 +392,7 @@ class SshMachines:
         if not self._users:
             self.questions.declined.clear()
             asyncio.get_running_loop().call_later(_KEEP_SECRETS_S, self._drop_unused_secrets)
-        await asyncio.gather(*(machine.close() for machine in unused))
+        await uninterrupted(asyncio.gather(*(machine.close() for machine in unused)))
 
     def _drop_unused_secrets(self) -> None:
         if not self._users:

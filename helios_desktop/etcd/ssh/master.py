@@ -19,6 +19,7 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.system.tasks import uninterrupted
 from helios_desktop.etcd.ssh.askpass import Askpass, SshQuestion, secret_line
 from helios_desktop.etcd.ssh.errors import SSH_EXIT_CODE, last_line, login_failure
 from helios_desktop.etcd.ssh.process import Process
@@ -277,8 +278,8 @@ class Master:
         await asyncio.gather(self._process.finish(), self._end_channels(list(self._channels)))
 
     async def close(self) -> None:
-        """End the login and its channels."""
-        await self._cleanup.aclose()
+        """End the login and its channels, even if this is cancelled."""
+        await uninterrupted(self._cleanup.aclose())
 
 
 def _tagged(command: str, tag: str) -> str:

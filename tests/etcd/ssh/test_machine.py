@@ -308,6 +308,20 @@ async def test_control_master_that_hangs_is_left(laptop: Laptop, monkeypatch: py
             await shared.wait()
 
 
+async def test_login_ends_all_its_processes_although_its_closing_is_cancelled(laptop: Laptop) -> None:
+    laptop.add_node("cp1")
+    async with machines_of(None, "Prod") as machines:
+        for turns in range(1, 5):
+            channel = await (await machines[0].log_in()).open_command("cat")
+            closing = asyncio.create_task(machines[0].close())
+            for _turn in range(turns):
+                await asyncio.sleep(0)
+            closing.cancel()
+            await asyncio.wait([closing])
+            channel.socket.close()
+            assert channel.process._transport.is_closing()
+
+
 async def test_connection_that_is_closed_before_the_login_names_max_startups(laptop: Laptop) -> None:
     laptop.configure("ProxyCommand sh -c 'read greeting; echo Exceeded MaxStartups'")
     async with machines_of(None, "Prod") as machines:
