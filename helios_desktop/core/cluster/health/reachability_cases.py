@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence, PeerContact
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
+from helios_desktop.core.cluster.health.witness import find_witness
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.model.observation import Observation
@@ -46,7 +47,7 @@ class _Member:
         self.own = None if self.observer is None else self.observer.report.last_report
         role = Role.UNKNOWN if self.valid is None or self.valid.report.role is None else self.valid.report.role.value
         self.role = Role.UNKNOWN if role is Role.LEADER else role
-        self.witness = _find_witness(node, evidence, leadership)
+        self.witness = find_witness(node, evidence, leadership)
         self.contact = evidence.contacts(self.witness).get(node)
         self.last_ns = None if self.observer is None else self.observer.traffic.last_ns
 
@@ -78,58 +79,6 @@ def assess_member(node: str, evidence: Evidence, leadership: Leadership) -> Memb
     # A loss is dated at most one report before the member last counted as reachable, however old its own last message.
     earliest_ns = _reachable_until_ns(node, evidence) - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
     return replace(found, since_ns=max(found.since_ns, earliest_ns))
-
-
-def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
-    """Return the member whose report shows whether `node` responds: the leader, or without one, any other; or "".
-
-    A member that reaches no majority may be the one that is cut off. So its report counts only for a peer that is lost
-    already, or does not report to the monitor either, or if the answers that it gets tell the two cases apart.
-    """
-    if leadership.leader in evidence.valid:
-        return "" if leadership.gets_no_responses else leadership.leader
-    if leadership.exists:
-        return ""
-    others = (other for other in evidence.valid if node in evidence.contacts(other))
-    if node in evidence.valid:
-        return next((other for other in others if _has_better_network(other, node, evidence)), "")
-    before = evidence.state.health.members.get(node)
-    is_confirmed = evidence.is_watched(node) or (before is not None and before.is_lost)
-    return next((other for other in others if is_confirmed or _tells_peers_apart(other, evidence)), "")
-
-
-def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
-    """Return whether a member lost its peers in different ways, or as leader at different times.
-
-    One that is cut off loses all at once, and even the refusals of a peer that was down before end then.
-    Runs: `go-only-leader-watched`, `go-only-leader-watched-and-cut-off`.
-    """
-    exact_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
-    lost = [contact for contact in evidence.contacts(witness).values() if contact.is_lost]
-    silences_ns = [contact.hung_ns or contact.silent_ns for contact in lost if contact.silent_ns > exact_ns]
-    if len(silences_ns) < 2:
-        return False
-    is_apart = evidence.valid[witness].report.has_role(Role.LEADER) and max(silences_ns) - min(silences_ns) > exact_ns
-    return is_apart or len({contact.hung_ns > 0 for contact in lost}) > 1
-
-
-def _has_better_network(witness: str, node: str, evidence: Evidence) -> bool:
-    """Return whether the requests between two members hang, and only the witness gets answers from any other.
-
-    A refusal is an answer too: it has crossed the network.
-    Runs: `go-follower-cut-off-while-one-is-down`, `go-leader-cut-off-then-split-brain`.
-    """
-
-    def answering(member: str) -> set[str]:
-        contacts = evidence.contacts(member).items()
-        return {peer for peer, contact in contacts if contact.is_lost is False or not contact.hung_ns}
-
-    report = evidence.valid[node].report
-    if report.role is None or report.role.value is Role.FOLLOWER:
-        return False
-    # A Go gateway has no figures until one of its requests has ended, but a new role needs a whole report too.
-    has_asked = report.reported_ns - report.role.at_ns > evidence.capabilities.status_period_ns + NS
-    return has_asked and not answering(node) and bool(answering(witness)) and node not in answering(witness)
 
 
 def _reachable_until_ns(node: str, evidence: Evidence) -> int:
@@ -266,8 +215,10 @@ def _silent_to_witness(member: _Member) -> MemberHealth | None:
         return None
     shown_by = contact.observation
     lost_ns = shown_by.received_ns - contact.silent_ns
-    # After a pause, its first reports can come before the leader's report that it responds again.
-    is_back = shown_by.received_ns < (observer.freshness.steady_ns or 0) + NS
+    # After a pause or a partition, its own good news can come before the leader's report that it responds again.
+    role = observer.report.role
+    follows_ns = role.at_ns if role is not None and role.value is Role.FOLLOWER else 0
+    is_back = shown_by.received_ns < max(observer.freshness.steady_ns or 0, follows_ns) + NS
     has_run = observer.report.reported_ns > lost_ns + evidence.capabilities.contact_timeout_ns
     if contact.silent_ns < evidence.cut_off_ns or is_back or observer.connection.opened_ns is None or not has_run:
         text = f"is running, but has not responded to {member.witness} recently"

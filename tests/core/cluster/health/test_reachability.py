@@ -160,6 +160,19 @@ def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
     assert cluster.state.health.level is level
 
 
+@pytest.mark.parametrize("cut_s", [5, 6])
+def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) -> None:
+    cluster = PolledCluster()
+    # So soon, the count of its links does not show the cut.
+    cluster.change("b", sends=False, leader="", syncs=0, commits=False)
+    cluster.run(cut_s)
+    cluster.change("b", sends=True, leader="a", syncs=10, commits=True)
+    cluster.run(5)
+    spans = [span.reachability for span in cluster.state.role_spans["b"]]
+    assert Reachability.PARTITIONED in spans
+    assert (Reachability.UNREACHABLE not in spans, spans[-1]) == (True, Reachability.REACHABLE)
+
+
 def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
     cluster = PolledCluster(5, calm_s=20)
     cluster.change("b", cut="acde", leader="", syncs=0, commits=False)

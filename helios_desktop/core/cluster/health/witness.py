@@ -1,0 +1,58 @@
+"""Whose report shows whether a member responds? Without a working leader, the reporter may be the one that is lost."""
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+
+def find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
+    """Return the member whose report shows whether `node` responds: the leader, or without one, any other; or "".
+
+    A member that reaches no majority may be the one that is cut off. So its report counts only for a peer that is lost
+    already, or does not report to the monitor either, or if the answers that it gets tell the two cases apart.
+    """
+    if leadership.leader in evidence.valid:
+        return "" if leadership.gets_no_responses else leadership.leader
+    if leadership.exists:
+        return ""
+    others = (other for other in evidence.valid if node in evidence.contacts(other))
+    if node in evidence.valid:
+        return next((other for other in others if _has_better_network(other, node, evidence)), "")
+    before = evidence.state.health.members.get(node)
+    is_confirmed = evidence.is_watched(node) or (before is not None and before.is_lost)
+    return next((other for other in others if is_confirmed or _tells_peers_apart(other, evidence)), "")
+
+
+def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
+    """Return whether a member lost its peers in different ways, or as leader at different times.
+
+    One that is cut off loses all at once, and even the refusals of a peer that was down before end then.
+    Runs: `go-only-leader-watched`, `go-only-leader-watched-and-cut-off`.
+    """
+    exact_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
+    lost = [contact for contact in evidence.contacts(witness).values() if contact.is_lost]
+    silences_ns = [contact.hung_ns or contact.silent_ns for contact in lost if contact.silent_ns > exact_ns]
+    if len(silences_ns) < 2:
+        return False
+    is_apart = evidence.valid[witness].report.has_role(Role.LEADER) and max(silences_ns) - min(silences_ns) > exact_ns
+    return is_apart or len({contact.hung_ns > 0 for contact in lost}) > 1
+
+
+def _has_better_network(witness: str, node: str, evidence: Evidence) -> bool:
+    """Return whether the requests between two members hang, and only the witness gets answers from any other.
+
+    A refusal is an answer too: it has crossed the network.
+    Runs: `go-follower-cut-off-while-one-is-down`, `go-leader-cut-off-then-split-brain`.
+    """
+
+    def answering(member: str) -> set[str]:
+        contacts = evidence.contacts(member).items()
+        return {peer for peer, contact in contacts if contact.is_lost is False or not contact.hung_ns}
+
+    report = evidence.valid[node].report
+    if report.role is None or report.role.value is Role.FOLLOWER:
+        return False
+    # A Go gateway has no figures until one of its requests has ended, but a new role needs a whole report too.
+    has_asked = report.reported_ns - report.role.at_ns > evidence.capabilities.status_period_ns + NS
+    return has_asked and not answering(node) and bool(answering(witness)) and node not in answering(witness)
