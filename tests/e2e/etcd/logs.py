@@ -27,6 +27,7 @@ class LoggedTruth:
     serving:   the names of the members that run and serve clients
     followers: those of them that follow the leader, and the leader itself
     voters:    the names of the members that vote, by the configuration of the leader
+    ids:       of the members that have begun to run. Until a new one serves, the others know it only by its id
     """
 
     at_s: float
@@ -35,6 +36,7 @@ class LoggedTruth:
     serving: frozenset[str]
     followers: frozenset[str]
     voters: frozenset[str]
+    ids: frozenset[str]
 
     @property
     def has_quorum(self) -> bool:
@@ -58,6 +60,8 @@ class LoggedTruth:
                 return answer == self.term
             case "tolerance":
                 return answer == max(0, len(self.voters & self.participants) - len(self.voters) // 2 - 1)
+            case "reachability" if member in self.ids and answer == "reachable":
+                return True
             case "reachability":
                 is_lost = "partitioned" if member in self.serving else "unreachable"
                 return answer == ("reachable" if member in self.participants else is_lost)
@@ -126,7 +130,7 @@ class _Parser:
         names = {member_id: member for member, member_id in self._ids.items()}
         voters = frozenset(names.get(member_id, member_id) for member_id in voter_ids)
         leader = self._leader if followers else None
-        return LoggedTruth(at_s, self._term, leader, frozenset(self._serving), followers, voters)
+        return LoggedTruth(at_s, self._term, leader, frozenset(self._serving), followers, voters, frozenset(names))
 
     def _apply_process(self, name: str, entry: Mapping[str, Any]) -> None:
         is_signal = "signal" in entry
