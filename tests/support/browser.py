@@ -89,10 +89,11 @@ async def browsing(profile: Path) -> AsyncIterator[Page]:
             assert line, "Chromium has ended"
         port = line.split("/")[2]
         async with aiohttp.ClientSession() as http:
-            async with http.get(f"http://{port}/json/list") as answer:
-                (target,) = (load for load in json.loads(await answer.text()) if load["type"] == "page")
+            # The first page may not be open yet.
+            async with http.put(f"http://{port}/json/new?about:blank") as answer:
+                target = json.loads(await answer.text())
             async with http.ws_connect(target["webSocketDebuggerUrl"], max_msg_size=0) as socket:
                 yield Page(socket)
     finally:
         process.kill()
-        await process.wait()
+        await process.communicate()  # since Python 3.14, `wait` leaves the pipe open
