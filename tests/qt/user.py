@@ -117,7 +117,8 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
             entry for entry in current.actions() if entry.text().replace("&", "").startswith(title)
         ]
         assert entries, f"no entry {title!r} among {[entry.text() for entry in current.actions()]}"
-        below = entries[0].menu()  # a menu may be deleted by the click
+        # The click can delete the menu. With PySide6 6.10, so does `QAction.menu`, once the action is released.
+        below = QMenu.menuInAction(entries[0])
         click(current, current.actionGeometry(entries[0]).center())
         if isinstance(below, QMenu):
             current = below

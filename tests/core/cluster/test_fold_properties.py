@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import MAX_CHARACTERS, Event, summary
-from helios_desktop.core.model.health import Reachability
+from helios_desktop.core.model.health import LOST, Reachability
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -180,12 +180,15 @@ def compare_roles(recording: list[Observation]) -> None:
     for spans in history.values():
         assert all(first.until_ns <= other.since_ns for first, other in pairwise(spans))
     for at_ns, roles in expected.items():
-        assert roles == {
-            name: (span.role, span.reachability)
-            for name, spans in history.items()
-            for span in spans
-            if span.since_ns <= at_ns < span.until_ns
+        kept = {
+            name: span for name, spans in history.items() for span in spans if span.since_ns <= at_ns < span.until_ns
         }
+        assert kept.keys() == roles.keys()
+        for name, (role, reachability) in roles.items():
+            # The seconds that it took to confirm a loss count as lost afterwards.
+            later = LOST if reachability is Reachability.UNKNOWN else ()
+            assert kept[name].role is role
+            assert kept[name].reachability in {reachability, *later}
 
 
 def recording_of_random_faults(seed: int) -> list[Observation]:

@@ -2,6 +2,7 @@
 
 import asyncio
 from pathlib import Path
+from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -96,13 +97,23 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     assert recent_recordings(settings) == ()
 
 
-async def test_window_says_that_it_waits_for_the_past_of_the_demo(host: WindowHost, program: Program) -> None:
+async def test_window_says_that_it_waits_for_the_past_of_the_demo(
+    host: WindowHost, program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    may_run, run = asyncio.Event(), program.fleet._run
+
+    async def run_later(*arguments: Any) -> None:
+        await may_run.wait()
+        await run(*arguments)
+
+    monkeypatch.setattr(program.fleet, "_run", run_later)
     program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
     window, starting = host.window, asyncio.ensure_future(host.start_demo())
     window.show()
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
     assert not window.start_page.demo.isVisible()
     assert window.view.source is None
+    may_run.set()
     await starting
     assert window.view.health.headline == "Healthy"
     press(window, "Ctrl+W")
