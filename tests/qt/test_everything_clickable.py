@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import Final
+from typing import Final, cast
 
 import pytest
 from PySide6.QtCore import QEvent, QModelIndex, QPoint, QSettings, Qt, QUrl
@@ -185,7 +185,7 @@ def _is_chosen(button: QAbstractButton) -> bool:
 def _entries(window: MainWindow, entries: list[QAction], path: tuple[str, ...]) -> Iterator[Control]:
     for entry in entries:
         titles = (*path, entry.text().replace("&", "").partition("\t")[0])
-        if isinstance(menu := QMenu.menuInAction(entry), QMenu):
+        if menu := cast("QMenu | None", QMenu.menuInAction(entry)):
             yield from _entries(window, menu.actions(), titles)
         elif entry.isEnabled() and entry.isVisible() and not (entry.isSeparator() or entry.isChecked()):
             yield f"menu {' > '.join(titles)}", partial(user.choose, window, *titles)
