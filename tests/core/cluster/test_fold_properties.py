@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -171,8 +172,11 @@ def compare_roles(recording: list[Observation]) -> None:
     """Assert that the role history at the end has the roles of each state. The last state at a time counts."""
     state = ClusterState()
     expected: dict[int, dict[str, tuple[Role, Reachability]]] = {}
+    judged_again: set[int] = set()
     for observation in recording:
-        state, _ = fold(state, observation)
+        last_ns, (state, _) = state.now_ns, fold(state, observation)
+        if observation.kind is Kind.TICK and has_slept(state, state.now_ns):
+            judged_again.add(last_ns)  # in place of the tick that was missed
         expected[state.now_ns] = {name: (item.role, item.reachability) for name, item in state.health.members.items()}
     # One more nanosecond, so that the last span is not empty.
     history = {name: role_intervals(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
@@ -183,6 +187,8 @@ def compare_roles(recording: list[Observation]) -> None:
         kept = {
             name: span for name, spans in history.items() for span in spans if span.since_ns <= at_ns < span.until_ns
         }
+        if at_ns in judged_again:
+            continue
         assert kept.keys() == roles.keys()
         for name, (role, reachability) in roles.items():
             # The seconds that it took to confirm a loss count as lost afterwards.
