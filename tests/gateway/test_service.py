@@ -279,7 +279,9 @@ async def test_systemd_is_notified_of_start_reload_and_stop(manager: Manager) ->
         await item.ending
 
 
-async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Manager) -> None:
+async def test_watchdog_is_notified_only_while_the_cluster_advances(
+    manager: Manager, monkeypatch: pytest.MonkeyPatch
+) -> None:
     environment = {"NOTIFY_SOCKET": manager.path, "WATCHDOG_USEC": "20000", "WATCHDOG_PID": str(os.getpid())}
     async with running(environment=environment) as item:
         assert (await manager.result())[0] == "READY=1"
@@ -298,7 +300,7 @@ async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Man
                 asked.set()
             return False
 
-        item.gateway.health.is_alive = stand_still  # type: ignore[method-assign]  # a stand-in for this test
+        monkeypatch.setattr(item.gateway.health, "is_alive", stand_still)
         async with asyncio.timeout(60):
             await asked.wait()
         assert not manager.has_more()
