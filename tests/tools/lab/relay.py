@@ -6,44 +6,30 @@ from asyncio import StreamReader, StreamWriter
 from collections.abc import Iterable, Sequence
 from functools import partial
 from itertools import combinations
-from typing import Final, Protocol, Self
+from typing import Self
 
 from tests.tools.lab.cluster import Lab, Member
 from tests.tools.lab.network import BRIDGE
-
-FIRST_PORT: Final = 3000
-
-
-class Host(Protocol):
-    """A member of etcd, or a node of the Go server."""
-
-    ip: str
 
 
 class Relay:
     """At first, it delays nothing."""
 
-    def __init__(self, members: Sequence[Host], peer_port: int) -> None:
+    def __init__(self, members: Sequence[Member]) -> None:
         self._members = members
-        self._peer_port = peer_port
         self._delays_s: dict[frozenset[str], float] = {}
 
     @classmethod
     async def between_new_members(cls, lab: Lab) -> Self:
         """Create three members, which reach each other only through the relay."""
         lab.members = [Member(lab, number) for number in (1, 2, 3)]
-        relay = cls(lab.members, 2380)
-        for member, address in zip(lab.members, await relay.listen(), strict=True):
-            member.advertised_peer_url = member.peer_url.replace(f"{member.ip}:2380", address)
+        relay = cls(lab.members)
+        for port, member in enumerate(lab.members, 3000):
+            await asyncio.start_server(partial(relay._serve, member), BRIDGE, port)
+            member.advertised_peer_url = member.peer_url.replace(f"{member.ip}:2380", f"{BRIDGE}:{port}")
         return relay
 
-    async def listen(self) -> list[str]:
-        """Start, and return the address and port at which each member's peers must call it."""
-        for port, member in enumerate(self._members, FIRST_PORT):
-            await asyncio.start_server(partial(self._serve, member), BRIDGE, port)
-        return [f"{BRIDGE}:{FIRST_PORT + number}" for number in range(len(self._members))]
-
-    def delay(self, links: Iterable[tuple[Host, Host]], delay_s: float) -> None:
+    def delay(self, links: Iterable[tuple[Member, Member]], delay_s: float) -> None:
         """Delay these links by that much each way, and no others."""
         self._delays_s = {frozenset((first.ip, other.ip)): delay_s for first, other in links}
 
@@ -51,10 +37,10 @@ class Relay:
         """Delay each link by that much each way."""
         self.delay(combinations(self._members, 2), delay_s)
 
-    async def _serve(self, member: Host, reader: StreamReader, writer: StreamWriter) -> None:
+    async def _serve(self, member: Member, reader: StreamReader, writer: StreamWriter) -> None:
         link = frozenset((member.ip, writer.get_extra_info("peername")[0]))
         with contextlib.suppress(OSError), contextlib.closing(writer):
-            far_reader, far_writer = await asyncio.open_connection(member.ip, self._peer_port)
+            far_reader, far_writer = await asyncio.open_connection(member.ip, 2380)
             await asyncio.gather(self._copy(link, reader, far_writer), self._copy(link, far_reader, writer))
 
     async def _copy(self, link: frozenset[str], reader: StreamReader, writer: StreamWriter) -> None:

@@ -22,12 +22,11 @@ _ISOLATED: Final = "LAB_IS_ISOLATED"
 _Result = TypeVar("_Result")
 
 
-def require_programs(*, over_ssh: bool, with_etcd: bool = True) -> None:
+def require_programs(*, over_ssh: bool) -> None:
     """Exit with a message unless the lab can run here."""
     if sys.platform != "linux" or os.geteuid() != 0:
         sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
-    needed = [program for program in PROGRAMS if with_etcd or program != "etcd"]
-    if missing := [program for program in needed if not find_program(program)]:
+    if missing := [program for program in PROGRAMS if not find_program(program)]:
         sys.exit(f"The lab needs {', '.join(missing)}. See docs/contributing/labs.md.")
     if over_ssh and (missing := [program for program in machines.PROGRAMS if not find_program(program)]):
         sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")

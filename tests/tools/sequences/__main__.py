@@ -1,6 +1,5 @@
 """Judges incidents and alerts after random sequences of two to four faults. See docs/contributing/labs.md."""
 
-import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterable
@@ -12,8 +11,7 @@ import click
 from tests.tools.judging.statements import History
 from tests.tools.lab.replay import SUFFIX
 from tests.tools.lab.run import require_programs, run_isolated
-from tests.tools.sequences import go, real
-from tests.tools.sequences.case import read_case
+from tests.tools.sequences import real
 from tests.tools.sequences.judge import FalseSeconds, Judgment, Verdict, judge, mistakes
 from tests.tools.sequences.plan import SequenceTruth
 from tests.tools.sequences.recording import RECORDINGS, read_recording
@@ -59,22 +57,15 @@ def simulate(seed: int, count: int, *, verbose: bool) -> None:
 @_seed
 @_count
 @click.option("--jobs", default=3, show_default=True, help="Sequences at a time.")
-@click.option("--helios", type=click.Path(exists=True), help="Run the Go server, from this checkout of upstream.")
-@click.option("--delays", is_flag=True, help="With --helios: now and then, delay the Raft traffic of a node.")
-def record(folder: Path, *, seed: int, count: int, jobs: int, helios: str | None, delays: bool) -> None:
-    """Record sequences on the Go server of Helios or on real etcd, without judging them. As root."""
-    if delays and not helios:
-        raise click.UsageError("--delays needs --helios.")
-    require_programs(over_ssh=False, with_etcd=not helios)
-    if helios and not go.is_built() and subprocess.run([go.SOURCES / "build.sh", helios, go.NODE.parent]).returncode:
-        sys.exit(1)
-    name, module, read = ("go", go, read_case) if helios else ("etcd", real, real.read_folder)
+def record(folder: Path, *, seed: int, count: int, jobs: int) -> None:
+    """Record sequences on real etcd, without judging them. As root."""
+    require_programs(over_ssh=False)
 
     def run(number: int) -> bool:
-        path = folder / f"{name}-{number}"
-        error = run_isolated(module.__name__, path, number, *["delays"] * delays)
+        path = folder / f"etcd-{number}"
+        error = run_isolated(real.__name__, path, number)
         try:
-            read(path).write(path.with_suffix(SUFFIX))
+            real.read_folder(path).write(path.with_suffix(SUFFIX))
         except (OSError, ValueError) as reason:
             error = error or str(reason)
         print(f"{path.name}: {error or 'done'}", file=sys.stderr)

@@ -86,30 +86,3 @@ def random_faults(seed: int, members: Sequence[str]) -> list[TrueFault]:
         free_from[node] = since + length_s + _REST_S
         since += rng.uniform(0, length_s) if rng.random() < 0.4 else length_s + rng.uniform(0, _MAX_PAUSE_S)
     return faults
-
-
-@dataclass(frozen=True)
-class GoPlan:
-    """A sequence for the Go server. A late monitor starts during the first fault."""
-
-    faults: list[TrueFault]
-    watched: list[str]
-    is_late: bool
-
-
-def go_plan(seed: int, nodes: Sequence[str], *, has_delays: bool) -> GoPlan:
-    """Return two or three faults, at most two at once. The first of `nodes` is the leader."""
-    rng = random.Random(seed)
-    watched = list(nodes) if rng.random() < 0.7 else rng.sample(nodes, rng.randint(1, 2))
-    is_late = rng.random() < 0.2
-    free_from, faults, since = dict.fromkeys(nodes, 0), [], 0
-    for _fault in range(rng.randint(2, 3)):
-        since = max(since, sorted(free_from.values())[1])
-        node, length_s = rng.choice([node for node in nodes if free_from[node] <= since]), rng.randint(12, 45)
-        kind = rng.choice((*NEW_PROCESS_KINDS, "freeze", "partition", *BLOCKED_KINDS))
-        if has_delays and rng.random() < 0.3:
-            kind, length_s = "slow_disk", 90
-        faults.append(TrueFault(since, since + length_s, kind, node))
-        free_from[node] = since + length_s + 10
-        since += rng.randint(15, 60)
-    return GoPlan(faults, sorted(watched), is_late)
