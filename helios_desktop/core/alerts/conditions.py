@@ -84,7 +84,7 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, trouble
         return True
     if kind == "observer_lost":
         if subject in state.observers:
-            return is_reporting(state.observers[subject])
+            return is_reporting(state.observers[subject]) or state.is_removed(state.observers[subject])
         return any(map(is_reporting, state.observers.values()))
     health = state.health
     lasting = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
@@ -159,6 +159,8 @@ def _lost_observers(
     for observer in missing:
         if observer.node in nodes or (observer.node is None and has_owners):
             continue  # the incident explains it
+        if state.is_removed(observer):
+            continue
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
         text = f"No status from {observer.server} {name}. {tunnel_doubt([observer]) or lateness_doubt(state)}".rstrip()
         since_ns = (

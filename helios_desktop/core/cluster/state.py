@@ -456,6 +456,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
 
+    def is_removed(self, observer: ObserverState) -> bool:
+        """Return whether the node of a server was a member, and no longer is."""
+        return bool(self.members) and observer.node in self.role_spans and observer.node not in self.members
+
     def role_text(self, role: Role) -> str:
         """Return what the role of one of its members is called, in lower case."""
         return next(

@@ -21,7 +21,7 @@ from helios_desktop.core.cluster.health.proved import look_back, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
 from helios_desktop.core.cluster.health.writes import judge_writes
-from helios_desktop.core.cluster.incidents.grouping import update_incidents
+from helios_desktop.core.cluster.incidents.grouping import refresh_outages, update_incidents
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
@@ -201,6 +201,9 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
     events = [*_leader_events(before, state, observation, previous), *_member_events(before, state, observation)]
     if is_tick:
         state, found = update_incidents(state, facts, findings, observation)
+        events += found
+    elif state.outages[-1:] != before.outages[-1:] and not has_hindsight:
+        state, found = refresh_outages(state, observation)
         events += found
     return state, events
 

@@ -33,7 +33,7 @@ class Band(NamedTuple):
         """Its label, with the duration that the timeline has for the outage."""
         if (outage := self.outage) is None:
             return ""
-        if outage.ended_ns is not None and not outage.shortest_ns:
+        if not (outage.is_lasting or outage.shortest_ns):
             return f"writes may have paused{outage.for_text}"
         what = outage.label + ("" if outage.is_proved else " seen")
         # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.

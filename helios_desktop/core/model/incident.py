@@ -25,7 +25,7 @@ ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
-_ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs"})
+_ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
 _ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
 """While these last, the title itself says what happens to writes."""
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
@@ -44,6 +44,8 @@ class Outage(Struct, frozen=True, gc=False):
     had_leader:    there was a leader for seconds of it, even if it ended with an election
     is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
     is_unapplied:  the leader had committed many entries that waited to be applied
+    may_be_over:   its end was not seen yet, but the present reports do not show that writes are stopped
+    earlier_ns:    it can have begun this much before `began_ns`, within the uncertain end of the outage before it
     """
 
     began_ns: tuple[int, int]
@@ -55,11 +57,18 @@ class Outage(Struct, frozen=True, gc=False):
     had_leader: bool = False
     is_refused: bool = False
     is_unapplied: bool = False
+    may_be_over: bool = False
+    earlier_ns: int = 0
+
+    @property
+    def is_lasting(self) -> bool:
+        """Whether the present reports show it. Only then is it described in the present tense."""
+        return self.ended_ns is None and not self.may_be_over
 
     @property
     def is_certain(self) -> bool:
         """Whether the whole cluster was without writes for some time. Otherwise that is only possible."""
-        return self.is_proved and (self.shortest_ns > 0 or self.ended_ns is None)
+        return self.is_proved and (self.shortest_ns > 0 or self.is_lasting)
 
     @property
     def is_serious(self) -> bool:
@@ -90,7 +99,7 @@ class Outage(Struct, frozen=True, gc=False):
         """How long it lasted at most; None while it lasts, or if its beginning was not seen."""
         if self.ended_ns is None or not self.is_begin_seen:
             return None
-        return max(self.shortest_ns, self.ended_ns - self.began_ns[0])
+        return max(self.shortest_ns, self.ended_ns - self.began_ns[0] + self.earlier_ns)
 
     @property
     def weight(self) -> tuple[bool, int]:
@@ -137,7 +146,7 @@ class Outage(Struct, frozen=True, gc=False):
         """What it meant for writes, such as `writes were stopped`."""
         if not self.is_proved:
             return "the observed members could not write"
-        if self.ended_ns is None:
+        if self.is_lasting:
             return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
         return f"writes were {self.verb}" if self.shortest_ns else "writes may have paused"
 
@@ -493,7 +502,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             return ""
         if outage.ended_ns is None:
             is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
-            return f"writes are {outage.verb}" if is_lasting and self.cause not in _ABOUT_WRITES else ""
+            return (
+                f"writes are {outage.verb}"
+                if is_lasting and outage.is_lasting and self.cause not in _ABOUT_WRITES
+                else ""
+            )
         return self.clauses("")[1] if outage.weight[0] else ""
 
     def clauses(self, title: str) -> tuple[str, str]:

@@ -107,6 +107,9 @@ class Capabilities(Struct, frozen=True, gc=False):
     reports_replication: it reports indices and contacts, from which lag, links, writes and their graphs follow
     reports_measurements: a `Measurement` is to be expected, which shows pending writes and broken links
     numbers_messages:   lost messages are counted, and not estimated
+    commits_with_half:  a leader takes half of an even number of members for a majority
+    restarts_log:       its log begins at 1 again after a snapshot, while its commit index stays
+    spreads_membership: False if a change of membership stays on the member that was asked to make it
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics; "" if it has none anyway
     tool:               how the cluster's own command line tool reaches it; None if that is unknown
@@ -130,6 +133,9 @@ class Capabilities(Struct, frozen=True, gc=False):
     reports_replication: bool = True
     reports_measurements: bool = False
     numbers_messages: bool = False
+    commits_with_half: bool = False
+    restarts_log: bool = False
+    spreads_membership: bool = True
     dialect: str = ""
     without_metrics: str = ""
     tool: ToolAccess | None = None

@@ -88,15 +88,20 @@ def _is_during(fault: Fault, outage: Outage) -> bool:
 
 
 def _outage_row(key: str, outage: Outage, known: IncidentRow, faults: Sequence[Fault]) -> Row:
-    is_lasting, is_certain = known.is_open and outage.ended_ns is None, outage.is_certain
+    is_lasting, votes = known.is_open and outage.is_lasting, known.incident.votes
+    # The lost members could have a quorum among themselves. Nobody who has lost a majority would call that no outage.
+    is_majority_lost = not outage.is_proved and votes is not None and votes.left < votes.quorum
+    is_certain = outage.is_certain or (is_majority_lost and (is_lasting or outage.shortest_ns > 0))
     if known.incident.is_logged and outage.is_leaderless:
         what = outage.leaderless_effect
-    elif outage.is_proved and outage.ended_ns is None:
+    elif outage.is_proved and outage.is_lasting:
         what = f"writes {'are' if is_lasting else 'were'} {outage.verb}"
     else:
         what = outage.effect
     during = [fault for fault in faults if _can_explain(fault) and _is_during(fault, outage)]
-    causes = [fault for fault in during if not _is_effect(fault)] or during
+    causes = [fault for fault in during if not _is_effect(fault)]
+    if all(fault.is_begin_seen and fault.since_ns > outage.began_ns[1] + JOIN_NS for fault in causes):
+        causes = list(filter(_is_effect, during))  # what came later did not cause it
     why = _why(outage, known.incident, causes, is_lasting=is_lasting)
     says_all = why.lower().startswith(what)  # as “Writes are refused (full database).” does
     return Row(

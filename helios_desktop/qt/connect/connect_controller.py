@@ -129,9 +129,15 @@ class ConnectController:
         elif cluster.monitor is not None:
             cluster.monitor.reconnect_now()
 
-    def add_gateways(self, config: ClusterConfig, addresses: str) -> None:
-        """Watch a cluster through these gateways as well, with the same credentials."""
-        self._start(partial(self._add_gateways, config, addresses))
+    def change_gateways(self, config: ClusterConfig, *, added: str = "", dropped: str = "") -> None:
+        """Watch a cluster through other gateways, with the same credentials.
+
+        Args:
+            config: The open cluster.
+            added: Further addresses, as the user typed them.
+            dropped: The name of a gateway to leave out.
+        """
+        self._start(partial(self._change_gateways, config, added, dropped))
 
     def compare_data(self, monitor: Monitor) -> None:
         """Open the dialog that compares the data of all members."""
@@ -174,15 +180,16 @@ class ConnectController:
         else:
             await self._host.connect(config)
 
-    async def _add_gateways(self, config: ClusterConfig, addresses: str) -> None:
+    async def _change_gateways(self, config: ClusterConfig, added: str, dropped: str) -> None:
         known = self._saved_cluster_of(config)
-        added = (str(address) for address in parse_addresses(addresses))
-        saved_cluster = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
-        extended = make_config(saved_cluster, config.credentials)
+        addresses = parse_addresses("\n".join((*known.addresses, added)))
+        kept = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
+        saved_cluster = replace(known, addresses=tuple(kept))
+        changed = make_config(saved_cluster, config.credentials)
         if saved_cluster.id:
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
-        await self._host.connect(extended)
+        await self._host.connect(changed)
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
         for saved_cluster in saved_clusters:
@@ -341,7 +348,12 @@ class ConnectionActions:
     def add_gateways(self, addresses: str) -> None:
         """Watch the cluster through these gateways as well."""
         if self._view.monitor is not None:
-            self._connect_controller.add_gateways(self._view.monitor.config, addresses)
+            self._connect_controller.change_gateways(self._view.monitor.config, added=addresses)
+
+    def drop_gateway(self, name: str) -> None:
+        """Stop watching the gateway with this name."""
+        if self._view.monitor is not None:
+            self._connect_controller.change_gateways(self._view.monitor.config, dropped=name)
 
     def sign_in(self) -> None:
         """Ask for the credentials again."""

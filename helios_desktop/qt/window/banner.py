@@ -51,6 +51,8 @@ class Banner(QFrame):
     sign_in_requested = Signal()
     gateways_added = Signal(str)
     """The user entered the addresses of other gateways of the cluster."""
+    gateway_dropped = Signal(str)
+    """The user no longer wants to watch the gateway with this name."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -63,7 +65,7 @@ class Banner(QFrame):
         self._shown = ("", "")
         self._details = ""
         self._set_aside: Path | None = None
-        self._only_gateway = ""
+        self._offered_gateway = ""
         self._dismissed: set[str] = set()
         self._signed_out: list[OpenCluster] = []
         self._symbol = QLabel()
@@ -73,10 +75,20 @@ class Banner(QFrame):
         self.go_to = FlatButton("Show")
         self.addresses = QLineEdit()
         self.add = FlatButton("Add")
+        self.drop = FlatButton("Drop its address")
         self.copy = FlatButton("Copy details")
         self.open_file = FlatButton("Open")
         self.dismiss = FlatButton("Dismiss")
-        self._buttons = (self.reconnect, self.sign_in, self.go_to, self.add, self.copy, self.open_file, self.dismiss)
+        self._buttons = (
+            self.reconnect,
+            self.sign_in,
+            self.go_to,
+            self.add,
+            self.drop,
+            self.copy,
+            self.open_file,
+            self.dismiss,
+        )
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.navigator.changed.connect(self.refresh)
@@ -168,7 +180,7 @@ class Banner(QFrame):
         elif self._signed_out:
             names = names_text([other.shown_config.name for other in self._signed_out])
             self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
-        elif not self._ask_for_gateways():
+        elif not (self._offer_to_drop() or self._ask_for_gateways()):
             self.hide()
 
     def _show_remarks(self) -> None:
@@ -182,7 +194,9 @@ class Banner(QFrame):
         view = self._view
         if view.source is None or view.is_past_incident or not view.state.has_connections:
             return None
-        problem = self._problems.update(active_observers(view.source.state), view.source.now_ns())
+        state = view.source.state
+        wanted = (observer for observer in active_observers(state) if not state.is_removed(observer))
+        problem = self._problems.update(wanted, view.source.now_ns())
         if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
             return None
         member = view.health.members.get(problem.observer.node or "")
@@ -206,6 +220,20 @@ class Banner(QFrame):
         self._show(problem.level, problem.summary, problem.next_step, *offered)
         self._details = _details(problem, self._view.now_ns)
 
+    def _offer_to_drop(self) -> bool:
+        """Offer to drop the address of a node that has left the cluster."""
+        monitor = self._view.monitor
+        if monitor is None or len(monitor.config.addresses) < 2:
+            return False
+        names = {address.name for address in monitor.config.addresses} - self._dismissed
+        for observer in filter(monitor.state.is_removed, active_observers(monitor.state)):
+            if observer.name in names:
+                self._offered_gateway = observer.name
+                step = f"Helios Desktop still connects to {observer.name}."
+                self._show(Health.UNKNOWN, f"{observer.node} is no longer a member.", step, self.drop, self.dismiss)
+                return True
+        return False
+
     def _ask_for_gateways(self) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
         view, source = self._view, self._view.monitor
@@ -219,8 +247,8 @@ class Banner(QFrame):
             return False
         if only.capabilities.lists_servers:
             return False
-        if only.name != self._only_gateway:
-            self._only_gateway = only.name
+        if only.name != self._offered_gateway:
+            self._offered_gateway = only.name
             guessed = guess_gateways(source.config.addresses[0], only.node, view.state)
             self.addresses.setText(", ".join(str(address) for address in guessed))
         cause = f"You see only {only.node}."
@@ -238,10 +266,10 @@ class Banner(QFrame):
             self.label.setText(text)
             self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
             self.setAccessibleName(f"{cause} {step}".strip())
-        for button in (self.reconnect, self.sign_in, self.go_to, self.add, self.open_file, self.dismiss):
+        for button in (self.reconnect, self.sign_in, self.go_to, self.add, self.drop, self.open_file, self.dismiss):
             button.setVisible(button in offered)
         self.addresses.setVisible(self.add in offered)
-        self.copy.setHidden(self.add in offered or self.go_to in offered or level is Health.HEALTHY)
+        self.copy.setHidden(not {self.add, self.drop, self.go_to}.isdisjoint(offered) or level is Health.HEALTHY)
         for button in self._buttons:
             button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         self.show()
@@ -250,8 +278,8 @@ class Banner(QFrame):
         if self._confirmation is not None:
             self._hide_confirmation()
             return
-        if not self.addresses.isHidden():
-            self._dismissed.add(self._only_gateway)
+        if not (self.add.isHidden() and self.drop.isHidden()):
+            self._dismissed.add(self._offered_gateway)
         if not self._notice:
             self._remarks = ()
         self._notice = ""
@@ -268,6 +296,7 @@ class Banner(QFrame):
         self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
         for entered in (self.addresses.returnPressed, self.add.clicked):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
+        self.drop.clicked.connect(lambda: self.gateway_dropped.emit(self._offered_gateway))
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
         self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))

@@ -101,6 +101,19 @@ async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: Guid
         await until(lambda: "Failed to retrieve" in timeline(window))
 
 
+async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, server: GuideServer) -> None:
+    banner = host.window.panels.banner
+    async with guide_server() as second:
+        second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
+        await host.connect(ClusterConfig("guide", parse_addresses(f"{server.url},{second.url}"), LOGIN))
+        await until(says(host, "The state of node3 is unknown"))
+        server.status["peers"] = ["node3"]
+        await second.stop()
+        await until(lambda: banner.text.startswith("node2 is no longer a member."))
+        click(banner.drop)
+        await until(lambda: [cluster.config.addresses for cluster in host.opened] == [parse_addresses(server.url)])
+
+
 @pytest.mark.slow
 async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest.LogCaptureFixture) -> None:
     warnings = (record for record in caplog.get_records("setup") if record.levelno >= logging.WARNING)

@@ -37,7 +37,7 @@ from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
-from tests.tools.truth.session import Monitor as VirtualMonitor
+from tests.tools.truth.session import RecordingMonitor
 
 SOURCES: Final = ("the Go gateway", "the demo server", "etcd")
 HOURS: Final = 2
@@ -48,19 +48,6 @@ _FLUSH_EVERY_S: Final = 3_600
 _MEMBERS: Final = {"n1": "13925411541483051029", "n2": "11051272983670473691", "n3": "5123337616486821027"}
 
 
-class _Collector(VirtualMonitor):
-    """Keeps what a monitor observes."""
-
-    def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
-        self.seen: list[Observation] = []
-        super().__init__(gateways, queue, rng)
-
-    def observe(self, observation: Observation) -> None:
-        """Apply an observation, and keep it."""
-        super().observe(observation)
-        self.seen.append(observation)
-
-
 def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
     """Yield what three gateways send, second by second."""
     rng, queue = random.Random(1), EventQueue()
@@ -69,10 +56,12 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
     )
     queue.run_until(5.0, None)
     gateways = [
-        Gateway(node, cluster, is_go=is_go, phase_s=rng.uniform(0, STATUS_PERIOD_S), delay_s=0.001)
+        Gateway(
+            node, cluster, dialect="go" if is_go else "ours", phase_s=rng.uniform(0, STATUS_PERIOD_S), delay_s=0.001
+        )
         for node in cluster.members()
     ]
-    monitor, begun_s, count = _Collector(gateways, queue, rng), queue.now, 0
+    monitor, begun_s, count = RecordingMonitor(gateways, queue, rng), queue.now, 0
     while True:
         for step in range(_STEPS_PER_S):
             if step % (_STEPS_PER_S // WRITES_PER_S) == 0:

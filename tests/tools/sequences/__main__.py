@@ -8,14 +8,12 @@ from pathlib import Path
 
 import click
 
-from tests.tools.judging.statements import History
 from tests.tools.lab.replay import SUFFIX
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.sequences import real
-from tests.tools.sequences.judge import FalseSeconds, Judgment, Verdict, judge, mistakes
-from tests.tools.sequences.plan import SequenceTruth
-from tests.tools.sequences.recording import RECORDINGS, read_recording
-from tests.tools.truth.sequence import SequenceRun
+from tests.tools.sequences.judge import FalseSeconds, Verdict, mistakes
+from tests.tools.sequences.recording import RECORDINGS, Recording, read_recording
+from tests.tools.truth.sequence import SequenceRun, random_setup
 
 main = click.Group(help=__doc__)
 _seed = click.option("--seed", default=1, show_default=True, help="The first seed.")
@@ -23,9 +21,10 @@ _count = click.option("--count", default=1, show_default=True, help="The number 
 _verbose = click.option("-v", "--verbose", is_flag=True, help="Also print the truth and the history of each run.")
 
 
-def _report(runs: Iterable[tuple[str, SequenceTruth, History, list[Judgment]]], *, verbose: bool) -> None:
+def _report(runs: Iterable[tuple[str, Recording]], *, verbose: bool) -> None:
     counts: Counter[str] = Counter()
-    for name, truth, history, judgments in runs:
+    for name, recording in runs:
+        truth, (history, judgments) = recording.truth, recording.judged()
         wrong = mistakes(judgments)
         counts.update(verdict for verdict, _about in judgments)
         counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})
@@ -45,11 +44,12 @@ def _report(runs: Iterable[tuple[str, SequenceTruth, History, list[Judgment]]], 
 @main.command()
 @_seed
 @_count
+@click.option("--nodes", type=click.IntRange(1, 7), help="The size of the cluster. By default, the seed decides it.")
 @_verbose
-def simulate(seed: int, count: int, *, verbose: bool) -> None:
+def simulate(seed: int, count: int, nodes: int | None, *, verbose: bool) -> None:
     """Judge simulated sequences."""
-    runs = ((f"seed {number}", *SequenceRun(number).play()) for number in range(seed, seed + count))
-    _report(((name, truth, history, judge(truth, history)) for name, truth, history in runs), verbose=verbose)
+    runs = (SequenceRun(number, random_setup(number, nodes)) for number in range(seed, seed + count))
+    _report(((run.name, run.record()) for run in runs), verbose=verbose)
 
 
 @main.command()
@@ -82,7 +82,7 @@ def judge_recordings(paths: tuple[Path, ...], *, verbose: bool) -> None:
     """Judge recordings, or folders of them; by default the kept recordings."""
     found = (sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path] for path in paths or [RECORDINGS])
     recordings = ((file.name.removesuffix(SUFFIX), read_recording(file)) for files in found for file in files)
-    _report(((name, recording.truth, *recording.judged()) for name, recording in recordings), verbose=verbose)
+    _report(recordings, verbose=verbose)
 
 
 if __name__ == "__main__":

@@ -35,7 +35,8 @@ CAUSES: Final = {
     "slow_disk": frozenset({"slow_disk", "slow_replication"}),
     "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
     "quota": frozenset({"no_space", "no_compaction"}),
-    "stall": frozenset({"writes_stopped"}),
+    "stall": frozenset({"snapshot_stall"}),
+    "membership": frozenset({"membership_change", "member_lists_differ"}),
 }
 _VAGUE: Final = frozenset({"unreachable", "not_responding", "not_ready", "caught_up"})
 """These name a member, but not why it has trouble."""
@@ -159,7 +160,13 @@ def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) ->
 def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault]) -> Iterator[Judgment]:
     for claimed in history.faults:
         behind = _faults_behind(truth, claimed)
-        if claimed.cause in _EFFECTS:
+        if claimed.cause == "minority_commits":
+            lost = {fault.node for fault in behind if fault.kind in LOST_KINDS}
+            if 2 * len(lost) < truth.nodes or any(
+                true.since < claimed.since - SETTLE_S < true.until - SETTLE_S for true in truth.outages
+            ):
+                yield Judgment(Verdict.INVENTED, claimed)
+        elif claimed.cause in _EFFECTS:
             if not any(claimed.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
                 yield Judgment(Verdict.INVENTED, claimed)
         elif claimed.node and checks.healthy_members_blamed(claimed.claim, {fault.node for fault in behind}):

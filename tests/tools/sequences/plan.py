@@ -19,6 +19,8 @@ DISK_DELAY_S: Final = 0.3
 LOSS: Final = 0.25
 AFTER_S: Final = 50
 """A run continues for this time after its last fault, so that its incidents can close."""
+_SHARED_KINDS: Final = ("kill", "power_off", "freeze")
+"""These can hit so many members at once that the others are no majority."""
 _MAX_PAUSE_S: Final = 40
 _REST_S: Final = 5
 """The least time between two faults of one member."""
@@ -33,7 +35,7 @@ class TrueFault(Period):
     is_visible: bool = True
 
     def __str__(self) -> str:
-        return f"{self.kind} of {self.node} ({self.times})"
+        return f"{self.kind} of {self.node or 'the cluster'} ({self.times})"
 
 
 @dataclass(frozen=True)
@@ -58,6 +60,7 @@ class SequenceTruth:
     end: float
     error_s: float = 1
     blind_s: tuple[int, ...] = ()
+    nodes: int = 3
 
     def lines(self) -> list[str]:
         """Return the truth for a reviewer."""
@@ -76,13 +79,17 @@ def random_faults(seed: int, members: Sequence[str]) -> list[TrueFault]:
     faults: list[TrueFault] = []
     since = 0.0
     for _fault in range(rng.randint(2, 4)):
-        kind = rng.choice(("kill", "freeze", *LOST_KINDS, *SLOW_KINDS))
+        kind = rng.choice(("kill", "freeze", *LOST_KINDS, *SLOW_KINDS) if members[1:] else ("restart", *_SHARED_KINDS))
         length_s = rng.uniform(1, 4) if kind == "restart" else rng.uniform(10, 35)
         if kind in SLOW_KINDS:
             length_s = rng.choice((30, 100))
         since = max(since, min(free_from.values()))
-        node = rng.choice([member for member in (members[0], *members) if free_from[member] <= since])
-        faults.append(TrueFault(since, since + length_s, kind, node))
-        free_from[node] = since + length_s + _REST_S
+        free = [member for member in members if free_from[member] <= since]
+        nodes = [rng.choice([member for member in (members[0], *members) if member in free])]
+        if kind in _SHARED_KINDS and rng.random() < 0.5:
+            nodes = rng.sample(free, min(len(free), rng.randint(1, 2) + (len(members) - 1) // 2))
+        for node in nodes:
+            faults.append(TrueFault(since, since + length_s, kind, node))
+            free_from[node] = since + length_s + _REST_S
         since += rng.uniform(0, length_s) if rng.random() < 0.4 else length_s + rng.uniform(0, _MAX_PAUSE_S)
     return faults

@@ -1,7 +1,7 @@
-"""Recordings of sequences: `etcd-NAME`, and `go-NAME` of three nodes of the Go server (commit 8187d96).
+"""Recordings of sequences: `etcd-NAME`, and `go-NAME` of the Go server (commit 8187d96).
 
-The Go nodes had one write per second, a heartbeat of 200 ms and an election timeout of 1.5 s. Their truth is from
-their logs, and their times count from the start of the run.
+The Go nodes had one write per second (ten in `go-snapshot-under-load`), a heartbeat of 200 ms and an election
+timeout of 1.5 s. Their truth is from their logs, and their times count from the start of the run.
 """
 
 import lzma

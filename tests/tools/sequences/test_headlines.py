@@ -55,7 +55,7 @@ def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
     partition, freeze = truth.faults
     assert (history.faults[0].cause, history.faults[0].node) == ("partitioned", partition.node)
     before_freeze = between(rows, 0, freeze.since)
-    assert [writes for writes, _same in groupby(row.writes for row in before_freeze)][-2:] == ["idle", "working"]
+    assert [writes for writes, _same in groupby(row.writes for row in before_freeze)] == ["unknown", "working"]
     assert not any("follows it" in row.text for row in before_freeze)
 
 

@@ -10,19 +10,17 @@ import pytest
 from tests.tiers import slow_except
 from tests.tools.histories import CHANGED, text_file
 from tests.tools.lab.replay import SUFFIX
-from tests.tools.sequences.judge import judge, mistakes
+from tests.tools.sequences.judge import mistakes
 from tests.tools.sequences.plan import random_faults
 from tests.tools.sequences.recording import RECORDINGS, read_recording
-from tests.tools.truth.sequence import SequenceRun
+from tests.tools.truth.sequence import SequenceRun, random_setup
 
 KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # After the network has healed, the member is still called lost. Its connections may really have stayed down.
     "etcd-20012": ["false statement: n4 is lost (19 s between 75 and 93 s)"],
     "etcd-20018": ["false statement: n1 is lost (15 s between 67 and 81 s)"],
     # The last write is seen in one status and missed in the next, so 10 s can pass. The judge allows 8 s.
-    "go-116": ["false statement: writes work (1 s between 122 and 122 s)"],
     "go-both-followers-killed": ["false statement: writes work (1 s between 38 and 38 s)"],
-    "go-random-11": ["false statement: writes work (1 s between 94 and 94 s)"],
     # The election was at some time while the only watched node was frozen.
     "go-one-gateway-leader-killed-then-own-node-frozen": [
         "outage stated too widely: outage of 0.0 s or more (86 to 121 s) lasted 0.0 s"
@@ -41,8 +39,19 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "wrong time: n1 split_brain (from 89 s)",
         "healthy member blamed: n2 split_brain (from 89 s)",
     ],
-    # A partition is missed beside another fault.
-    "seed 1": ["missed: partition of node1 (51 to 64 s)"],
+    # Two faults are missed beside a third.
+    "seed 1": [
+        "missed: partition of node1 (51 to 64 s)",
+        "missed: freeze of node3 (55 to 73 s)",
+        "false statement: writes work (1 s between 66 and 66 s)",
+    ],
+    # The monitor has not connected to it again, and no leader is watched meanwhile.
+    "seed 5": ["false statement: node1 is lost (6 s between 157 and 162 s)"],
+    # A server of the guide reports neither who responds to it nor what waits.
+    "seed 7": ["false statement: node4 is reachable (19 s between 97 and 115 s)"],
+    "seed 9": ["false statement: writes work (4 s between 114 and 117 s)"],
+    # The only node came back and failed again between two attempts to connect.
+    "seed 11": ["outage outside its range: outage of 56.5 to 80.2 s (-10 to 70 s) lasted 28.9 s"],
 }
 """What the product still gets wrong. Delete an entry when it is repaired."""
 
@@ -54,6 +63,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "etcd-5",
         "go-leader-killed",
         "go-leader-frozen",
+        "go-three-of-five-killed",
+        "go-two-of-four-killed",
     ),
 )
 def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
@@ -67,10 +78,11 @@ def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, 3, 4, 9, 19, 37])
+@pytest.mark.parametrize("seed", range(1, 15))
 def test_history_of_a_simulated_sequence_is_true(seed: int) -> None:
-    truth, history = SequenceRun(seed).play()
-    assert mistakes(judge(truth, history)) == KNOWN_MISTAKES.get(f"seed {seed}", []), history.text(truth.lines())
+    recording = SequenceRun(seed, random_setup(seed)).record()
+    history, judgments = recording.judged()
+    assert mistakes(judgments) == KNOWN_MISTAKES.get(f"seed {seed}", []), history.text(recording.truth.lines())
 
 
 def test_faults_overlap_only_on_different_members() -> None:

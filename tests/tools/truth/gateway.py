@@ -1,6 +1,7 @@
 """A gateway and the sockets to it in virtual time: what a session of the monitor would receive."""
 
 from collections.abc import Callable
+from http import HTTPStatus
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -28,6 +29,8 @@ STATUS_PERIOD_S: Final = 5.0
 LATENCY_PERIOD_S: Final = 1.0
 UPTIME_PERIOD_S: Final = 10.0
 _LIMITS: Final = Limits()
+
+DIALECTS: Final = ("ours", "go", "guide")
 
 Handler = Callable[[], None]
 
@@ -62,7 +65,7 @@ class Socket:
 class Gateway:
     """The gateway of one node.
 
-    is_go:      send what a Go gateway sends: only statuses. Otherwise the messages of our own gateway
+    dialect:    "go" sends only statuses. "guide" has only the guide's fields, so nothing about peers, and no REST
     is_up:      whether its process runs, unless it is that of the node
     is_own_process: it is not stopped or frozen with its node
     delay_s:    from the gateway to the monitor, and back
@@ -71,7 +74,7 @@ class Gateway:
     clock_offset_s: how much the clock of its machine is ahead
     """
 
-    def __init__(self, node: str, cluster: RaftCluster, *, is_go: bool, phase_s: float, delay_s: float) -> None:
+    def __init__(self, node: str, cluster: RaftCluster, *, dialect: str, phase_s: float, delay_s: float) -> None:
         self.node = node
         self.is_up = True
         self.is_own_process = False
@@ -81,7 +84,9 @@ class Gateway:
         self.clock_offset_s = 0.0
         self._cluster = cluster
         self._queue = cluster.event_queue
-        self._is_go = is_go
+        self._dialect = dialect
+        self._is_go = is_go = dialect == "go"
+        self._no_status = ServerError(NO_STATUS.error) if dialect == "guide" else NO_STATUS
         self._admin = SimulatedAdmin(self._view, lambda: self._queue.now, self._wall_ns)
         self._sockets: list[Socket] = []
         self._backlog: list[Handler] = []
@@ -162,7 +167,7 @@ class Gateway:
         if self._has_status:
             self._send(socket, self._encode("status", self._status()))
         elif not self._is_go:
-            self._send(socket, self._encode("error", NO_STATUS))
+            self._send(socket, self._encode("error", self._no_status))
 
     def close(self, socket: Socket) -> None:
         """Forget a WebSocket that the client has closed."""
@@ -173,10 +178,12 @@ class Gateway:
         """Respond to a JSON ping."""
         self._send(socket, self._encode("pong", None))
 
-    def rest_body(self, call: RestCall) -> str | None:
-        """Return the body of a REST response; None if the node is stopped."""
+    def rest_response(self, call: RestCall) -> tuple[HTTPStatus, str]:
+        """Return the status and the body of a REST response."""
+        if self._dialect == "guide":
+            return HTTPStatus.NOT_FOUND, "Not found"
         if not self._has_status:
-            return None
+            return HTTPStatus.INTERNAL_SERVER_ERROR, "Failed to get status"
         admin, node = self._admin, self.node
         body: Any
         match call:
@@ -192,7 +199,7 @@ class Gateway:
                 body = admin.snapshot(node)
             case RestCall.METRICS:
                 body = admin.metrics(node)
-        return encode(body).decode()
+        return HTTPStatus.OK, encode(body).decode()
 
     # Messages
 
@@ -207,14 +214,14 @@ class Gateway:
             if self._has_status:
                 self._publish(message_type, self._status())
             elif not self._is_go:
-                self._publish("error", NO_STATUS)
+                self._publish("error", self._no_status)
 
     def _send_latency(self, _: int) -> None:
         self._queue.schedule(self._queue.now + LATENCY_PERIOD_S, self._send_latency, 0)
         if not (self._can_send() and self._has_status):
             return
         if latency := response_bodies.latency(self._view(self.node), self._queue.now, self._wall_ns):
-            self._publish("latency", latency)
+            self._publish("latency", replace(latency, peers=None) if self._dialect == "guide" else latency)
 
     def _send_uptime(self, _: int) -> None:
         self._queue.schedule(self._queue.now + UPTIME_PERIOD_S, self._send_uptime, 0)
@@ -247,7 +254,7 @@ class Gateway:
         return wall_ns(at_s + self.clock_offset_s)
 
     def _encode(self, message_type: str, body: Any) -> EncodedMessage:
-        if not self._is_go:
+        if self._dialect == "ours":
             return self._envelopes.wrap(message_type, body)
         message = {"type": message_type, "timestamp": format_timestamp(self._now_ns()), "data": body}
         if body is None:
@@ -261,7 +268,7 @@ class Gateway:
             self._send(socket, message)
 
     def _send(self, socket: Socket, message: EncodedMessage) -> None:
-        text = (message.head if self._is_go else message.text(socket.last_seq)).decode()
+        text = (message.text(socket.last_seq) if self._dialect == "ours" else message.head).decode()
         socket.last_seq = message.seq
         # Nothing in a connection overtakes what was sent before it.
         socket.last_arrival_s = max(socket.last_arrival_s, self._queue.now + self.delay_s)

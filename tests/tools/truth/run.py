@@ -26,7 +26,8 @@ from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, simulated_s, wal
 from tests.tools.truth.incidents import IncidentTally, judge_incidents
 from tests.tools.truth.session import Monitor
 
-VARIANTS: Final = ("documented", "go")
+VARIANTS: Final = ("ours", "go")
+"""The dialects that report on peers, from which the cause of a single fault follows."""
 ALL_GATEWAYS: Final = "all gateways"
 LEADER_ONLY: Final = "leader only"
 RUN_S: Final = 60.0
@@ -78,7 +79,7 @@ def random_scenario(seed: int, kind: str = "") -> Scenario:
     return Scenario(
         kind or random_kind,
         is_leader=rng.random() < 0.5,
-        members=rng.choice((3, 3, 3, 4, 5)),
+        members=rng.choice((3, 3, 4, 5, 7)),
         duration_s=rng.choice((rng.uniform(0.5, 8.0), rng.uniform(8.0, 35.0), RUN_S)),
         write_s=rng.choice((0.2, 0.3, 0.5, RUN_S)),
     )
@@ -163,13 +164,15 @@ class Run:
         self.queue = EventQueue()
         is_go = variant == "go"
         settings = _GO_SETTINGS if is_go else _DOCUMENTED_SETTINGS
+        if variant == "guide" and seed % 2:
+            settings = _GO_SETTINGS  # the guide does not say that a leader without a majority steps down
         self.cluster = _Cluster(
             self.queue,
             random.Random(f"{seed} servers"),
             nodes=scenario.members,
             settings=settings,
             network_profile=NetworkProfile(),
-            raft_class=Raft,
+            raft_class=self._raft_class(variant),
         )
         self._age_cluster(rng)
         self.truth = Truth(self.cluster, settings, BOUND_S, has_go_log=is_go)
@@ -180,14 +183,13 @@ class Run:
         delay_s = rng.uniform(0.001, 0.02)
         members = self.cluster.members()
         self.gateways = {
-            node: Gateway(node, self.cluster, is_go=is_go, phase_s=rng.uniform(0.0, STATUS_PERIOD_S), delay_s=delay_s)
+            node: Gateway(
+                node, self.cluster, dialect=variant, phase_s=rng.uniform(0.0, STATUS_PERIOD_S), delay_s=delay_s
+            )
             for node in members
         }
         self._first_leader = leader = self.truth.leader or members[0]
-        self.monitors = {
-            ALL_GATEWAYS: Monitor(list(self.gateways.values()), self.queue, rng),
-            LEADER_ONLY: Monitor([self.gateways[leader]], self.queue, rng),
-        }
+        self.monitors = self._start_monitors(leader)
         self.node = leader if is_leader else rng.choice([node for node in members if node != leader])
         self.start_s = self.queue.now
         self.affected = {self.node}
@@ -200,6 +202,15 @@ class Run:
             f"from {self._fault_s - self.start_s:.1f} to {self._end_s - self.start_s:.1f} s"
         )
         self.results = {name: Result(seed, self.kind, variant, name, plan) for name in self.monitors}
+
+    def _raft_class(self, _variant: str) -> type[Raft]:
+        return Raft
+
+    def _start_monitors(self, leader: str) -> dict[str, Monitor]:
+        return {
+            ALL_GATEWAYS: Monitor(list(self.gateways.values()), self.queue, self._rng),
+            LEADER_ONLY: Monitor([self.gateways[leader]], self.queue, self._rng),
+        }
 
     def run(self) -> list[Result]:
         """Run to the end, and return the result of each monitor."""

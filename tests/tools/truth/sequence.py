@@ -1,12 +1,14 @@
 """Runs a random sequence of faults in the simulation. `tests/tools/sequences` judges it."""
 
-from dataclasses import replace
+import random
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import pairwise
 from typing import Final
 
 from helios_gateway.simulation.engine.faults import Freeze, SlowDisk, Start, Stop, Thaw
-from tests.tools.judging.statements import Collector, History
+from helios_gateway.simulation.engine.raft import LeaderState, Raft
 from tests.tools.sequences.plan import (
     AFTER_S,
     DISK_DELAY_S,
@@ -14,29 +16,72 @@ from tests.tools.sequences.plan import (
     SequenceTruth,
     TrueFault,
     TrueOutage,
-    cluster_size,
     random_faults,
 )
-from tests.tools.truth.gateway import wall_ns
-from tests.tools.truth.run import ALL_GATEWAYS, LEADER_ONLY, STEP_S, VARIANTS, Run, Scenario
+from tests.tools.sequences.recording import Recording
+from tests.tools.sequences.visibility import Visibility
+from tests.tools.truth.gateway import DIALECTS, wall_ns
+from tests.tools.truth.run import STEP_S, Run, Scenario
+from tests.tools.truth.session import Monitor, RecordingMonitor
 
 _CALM_S: Final = 30
-_VISIBLE_S: Final = 12
-"""A gateway reports every 5 s, so a shorter outage can hide."""
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The surroundings of a sequence. `watched` are places in the list of members, which begins with the leader."""
+
+    nodes: int
+    dialect: str
+    watched: tuple[int, ...]
+
+
+def random_setup(seed: int, nodes: int | None = None) -> Setup:
+    """Return the surroundings of a seed. In two runs of three, all gateways are watched."""
+    rng = random.Random(f"{seed} setup")
+    nodes = nodes or rng.randint(1, 7)
+    watched = rng.sample(range(nodes), rng.choice((nodes, nodes, rng.randint(1, nodes))))
+    return Setup(nodes, rng.choice(DIALECTS), tuple(sorted(watched)))
+
+
+class _GoRaft(Raft):
+    """Commits what half of the members have, as the Go server does."""
+
+    def _advance_commit_index(self, leader_state: LeaderState, _now: float) -> None:
+        matches = sorted([self.storage.log.last_index, *(peer.match_index for peer in leader_state.progress.values())])
+        index = matches[len(matches) // 2]
+        if index > self.commit_index and self._can_commit(index):
+            self._commit(index)
 
 
 class SequenceRun(Run):
-    """The seed also chooses the variant of the protocol. All gateways are watched."""
+    """A cluster with one monitor.
 
-    def __init__(self, seed: int) -> None:
-        super().__init__(Scenario("sequence", True, cluster_size(seed)), VARIANTS[seed // 4 % len(VARIANTS)], seed)
-        self.monitors[LEADER_ONLY].suspend()
-        planned = random_faults(seed, sorted(self.cluster.members(), key=lambda node: node != self.node))
+    Args:
+        seed: Decides the timing, and the faults unless they are given.
+        setup: The cluster and its gateways.
+        plan: Returns the faults for the members, of which the first is the leader.
+    """
+
+    def __init__(self, seed: int, setup: Setup, plan: Callable[[list[str]], list[TrueFault]] | None = None) -> None:
+        self.setup = setup
+        self.name = f"seed {seed} ({setup.dialect}, {len(setup.watched)} of {setup.nodes} watched)"
+        super().__init__(Scenario("sequence", True, setup.nodes), setup.dialect, seed)
+        planned = plan(self._members) if plan else random_faults(seed, self._members)
         # A simulated node has no machine that could lose power.
         self._faults = tuple(replace(fault, kind=fault.kind.replace("power_off", "kill")) for fault in planned)
         self._active: set[TrueFault] = set()
 
-    def play(self) -> tuple[SequenceTruth, History]:
+    def _raft_class(self, variant: str) -> type[Raft]:
+        return _GoRaft if variant == "go" else Raft
+
+    def _start_monitors(self, leader: str) -> dict[str, Monitor]:
+        self._members = sorted(self.cluster.members(), key=lambda node: node != leader)
+        watched = [self.gateways[self._members[place]] for place in self.setup.watched]
+        self._monitor = RecordingMonitor(watched, self.queue, self._rng)
+        return {}
+
+    def record(self) -> Recording:
         """Run to the end."""
         self.cluster.on_event = self._on_event
         self._write(0)
@@ -44,23 +89,23 @@ class SequenceRun(Run):
             self.later(_CALM_S + fault.since, partial(self._toggle, fault))
             self.later(_CALM_S + fault.until, partial(self._toggle, fault))
         zero_s, end = self.start_s + _CALM_S, max(fault.until for fault in self._faults) + AFTER_S
-        monitor, collector = self.monitors[ALL_GATEWAYS], Collector(wall_ns(zero_s))
-        commits, committed = [], 0
+        commits, committed, leaders = [], 0, {}
         for step in range(1, round((_CALM_S + end) / STEP_S) + 1):
             self.queue.run_until(self.start_s + step * STEP_S, None)
             for gateway in self.gateways.values():
                 gateway.update()
-            index = max((leader.raft.commit_index for leader in self.cluster.leaders() if leader.raft), default=0)
-            if index > committed:
-                committed = index
-                commits.append(self.queue.now - zero_s)
+            for leader in self.cluster.leaders():
+                if leader.raft and leader.raft.commit_index > committed:
+                    committed = leader.raft.commit_index
+                    commits.append(self.queue.now - zero_s)
+                    leaders[round(commits[-1])] = leader.raft.id
             if step % round(1 / STEP_S) == 0:
-                monitor.tick()
-                collector.add_tick(monitor.state, monitor.events, monitor.now_ns)
-                monitor.events.clear()
-        pauses = [(since, until) for since, until in pairwise([*commits, end]) if until - since > 1]
-        outages = tuple(TrueOutage(since, until, until - since >= _VISIBLE_S) for since, until in pauses)
-        return SequenceTruth(self._faults, outages, end), collector.history()
+                self._monitor.tick()
+        outages = tuple(TrueOutage(since, until) for since, until in pairwise([*commits, end]) if until - since > 1)
+        watched = frozenset(gateway.node for gateway in self._monitor.gateways)
+        truth = SequenceTruth(self._faults, outages, end, nodes=self.setup.nodes)
+        visibility = Visibility(truth, watched, leaders, self.setup.dialect != "guide")
+        return Recording(visibility.marked(), wall_ns(zero_s), self._monitor.seen)
 
     def _toggle(self, fault: TrueFault) -> None:
         self._active ^= {fault}

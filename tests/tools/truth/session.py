@@ -3,7 +3,7 @@
 import random
 from collections.abc import Callable
 from functools import partial
-from typing import Final
+from http import HTTPStatus
 
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
@@ -44,9 +44,6 @@ from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.simulation.engine.network import EventQueue
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
 from tests.tools.truth.incidents import FoundIncidents
-
-_OK: Final = 200
-_SERVER_ERROR: Final = 500
 
 
 class Monitor:
@@ -109,6 +106,19 @@ class Monitor:
         for session in self._sessions:
             session.update_polling()
         return True
+
+
+class RecordingMonitor(Monitor):
+    """Also keeps its observations, in `seen`."""
+
+    def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
+        self.seen: list[Observation] = []
+        super().__init__(gateways, queue, rng)
+
+    def observe(self, observation: Observation) -> None:
+        """Apply an observation, and keep it."""
+        super().observe(observation)
+        self.seen.append(observation)
 
 
 class VirtualSession:
@@ -215,16 +225,12 @@ class VirtualSession:
         source, epoch = read.source, self._connection.epoch
 
         def answer() -> Handler:
-            body = self._gateway.rest_body(read.call)
+            status, body = self._gateway.rest_response(read.call)
 
             def end() -> None:
-                if body is None:
-                    text = "Failed to get status"
-                    self._observe(epoch, Kind.REST, text, source, _SERVER_ERROR)
-                    self.step(ReadEnded(read.number, _SERVER_ERROR, Failure(Cause.SERVER_ERROR, text)))
-                else:
-                    self.step(ReadEnded(read.number, _OK))
-                    self._observe(epoch, Kind.REST, body, source, _OK)
+                failure = None if status is HTTPStatus.OK else Failure(Cause.SERVER_ERROR, body)
+                self.step(ReadEnded(read.number, status.value, failure))
+                self._observe(epoch, Kind.REST, body, source, status.value)
 
             return end
 

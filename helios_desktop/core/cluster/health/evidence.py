@@ -12,6 +12,8 @@ from helios_desktop.core.model.report import Capabilities, Measurement, MemberSt
 from helios_desktop.core.model.timestamps import NS
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
+_LAST_COMMIT_NS: Final = 2 * NS
+"""A commit can seem this much later than the response that allowed it, whose time is reported in whole seconds."""
 _STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after the second status, plus a margin
 
 
@@ -140,7 +142,11 @@ class Evidence:
         """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
         status = self.status(node)
         is_candidate = node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE)
-        return is_candidate or (status is not None and status.has_leader is False)
+        if is_candidate or status is None or status.has_leader is not False:
+            return is_candidate
+        # A follower pushes nothing when it finds a leader, so its status is outdated by the next election.
+        elections = self.state.leaderships[-1:] if self.capabilities.pushes_changes else ()
+        return all((span.elected_ns or 0) <= status.at_ns for span in elections)
 
     def is_running(self, node: str, since_ns: int) -> bool:
         """Return whether the member has responded to the monitor during the whole time since then."""
@@ -239,8 +245,8 @@ class Evidence:
         added = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in added)
 
-    def has_majority(self, node: str, within_ns: int = 0) -> bool | None:
-        """Return whether a majority responds to a leader; None if it does not report that.
+    def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
+        """Return whether a majority responds to a leader, or it commits without one; None if it does not report that.
 
         within_ns: a lost peer still counts if it responded within this time
         """
@@ -249,7 +255,38 @@ class Evidence:
             contact is not None and contact.is_lost is True and contact.silent_ns > within_ns for contact in contacts
         )
         unknown = sum(contact is None or contact.is_lost is None for contact in contacts)
-        return False if self.lacks_quorum_without(lost) else None if self.lacks_quorum_without(lost + unknown) else True
+        if self.lacks_quorum_without(lost):
+            return self.commits_without_majority(node)
+        return None if self.lacks_quorum_without(lost + unknown) else True
+
+    def commits_without_majority(self, node: str) -> bool:
+        """Return whether a leader's commit index rose while so many voters were silent that the rest is no majority.
+
+        Raft rules that out, but what was observed counts. A peer that still follows may only respond late.
+        """
+        status, contacts = self.status(node), self.contacts(node)
+        if status is None or status.role is not Role.LEADER or status.revision is not None:
+            return False  # a revision also rises by entries that were committed long before
+        absent = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
+        lost = [contact for contact in absent if contact.is_lost]
+        if not (lost and self.lacks_quorum_without(len(lost))):
+            return False
+        until_ns = lost[0].observation.received_ns
+        since_ns = until_ns - min(contact.silent_ns for contact in lost) + _LAST_COMMIT_NS
+        rises = (rise for rise in self.state.writes.rises if rise.term == status.term)
+        return any(since_ns <= rise.after_ns and rise.at_ns <= until_ns for rise in rises)
+
+    def leader_of(self, node: str) -> str | None:
+        """Return the leader that a follower names, or else the member that leads its term; None if there is none."""
+        own = self.status(node)
+        if own is None or own.role is Role.LEADER or own.has_leader is False:
+            return None
+        leaders = (
+            other
+            for other, status in self._statuses.items()
+            if status is not None and (status.role, status.term) == (Role.LEADER, own.term)
+        )
+        return own.leader or next(leaders, None)
 
 
 def _is_first_attempt(observer: ObserverState) -> bool:

@@ -43,16 +43,19 @@ def find_leadership(evidence: Evidence) -> Leadership:
         later = _count_later(term, voters)
         without = sum(voters[other].report.reported_ns > at_ns for other in leaderless)
         is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
-        if not is_deposed and evidence.has_majority(node) is not False:
+        if not is_deposed and evidence.can_commit(node) is not False:
             return Leadership(True, node, voters[node].report.present_term)
         followers = {
             other for other, observer in voters.items() if _term(observer) == term and is_steady_follower(observer)
         }
-        is_cut_off = evidence.has_majority(node, evidence.cut_off_ns) is False
+        is_cut_off = evidence.can_commit(node, evidence.cut_off_ns) is False
         if not is_deposed and len(followers) + 1 >= evidence.quorum:
             # Until then it may only be slow, and while it commits, a majority responds.
             rises = evidence.state.writes.rises
             is_deaf = is_cut_off and (not rises or evidence.now_ns - rises[-1].at_ns > evidence.cut_off_ns)
+            # A follower that has only just come back had no time to respond.
+            due_ns = at_ns - evidence.capabilities.contact_timeout_ns
+            is_deaf = is_deaf and sum(evidence.is_running(other, due_ns) for other in followers) + 1 >= evidence.quorum
             return Leadership(True, node if is_deaf else None, term or None, is_deaf)
         if is_cut_off:
             leaderless |= {node, *followers}  # nothing that it accepts is committed
@@ -106,7 +109,7 @@ def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
     last = next(reversed(evidence.state.leaderships), None)
     if last is None or last.leader == node or not term < (last.term or 0) <= (evidence.state.term or 0):
         return False
-    return evidence.has_majority(node) is not True and len(evidence.voters) > 1
+    return evidence.can_commit(node) is not True and len(evidence.voters) > 1
 
 
 def _find_named_leader(evidence: Evidence) -> Leadership | None:

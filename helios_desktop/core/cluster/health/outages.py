@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.health.signs import (
     MIN_BACKLOG,
     STOPPED_NS,
     WARM_UP_NS,
+    has_waiting,
     statuses_of,
 )
 from helios_desktop.core.cluster.health.writes import KEPT_RISES, WriteVerdict
@@ -76,10 +77,11 @@ def update_outages(
     if outages and outages[-1].ended_ns is None:
         outages, outage = outages[:-1], outages[-1]
     elif is_down or new_term:
-        outage = _begin_outage(evidence, new_term, is_leaderless=is_leaderless)
+        outage = _after(outages, _begin_outage(evidence, new_term, is_leaderless=is_leaderless))
     else:
         return outages
     outage = replace(outage, is_leaderless=outage.is_leaderless or is_leaderless)
+    is_undated = outage.is_leaderless and not outage.shortest_ns
     if is_down:
         statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
@@ -95,7 +97,20 @@ def update_outages(
             outage = replace(outage, is_unapplied=True)
     elif not _is_crawling(outage, evidence):
         outage = _end_outage(outage, evidence, leadership, verdict)
-    return (*outages[1 - MAX_SPANS :], outage)
+    wrote_ns = max((rise.at_ns for rise in evidence.state.writes.rises), default=0)
+    if is_undated and outage.ended_ns is None and wrote_ns > outage.began_ns[1]:
+        # A write has turned up that does not end it. Only the time after that write can be certain.
+        outage = replace(outage, began_ns=(outage.began_ns[0], wrote_ns), lasted_ns=max(outage.lasted_ns, wrote_ns))
+    is_shown = verdict.writes is Writes.STOPPED or verdict.is_blocked_here
+    return (*outages[1 - MAX_SPANS :], replace(outage, may_be_over=outage.ended_ns is None and not is_shown))
+
+
+def _after(outages: Sequence[Outage], outage: Outage) -> Outage:
+    """Return a new outage so that it does not overlap the last one. Its longest duration stays the same."""
+    ended_ns, (earliest_ns, latest_ns) = (outages[-1].ended_ns or 0) if outages else 0, outage.began_ns
+    if earliest_ns >= ended_ns:
+        return outage
+    return replace(outage, began_ns=(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
 
 def _find_election(evidence: Evidence, leadership: Leadership, *, is_elected: bool) -> int:
@@ -104,9 +119,10 @@ def _find_election(evidence: Evidence, leadership: Leadership, *, is_elected: bo
     Commits in a new term show one even if no member names its leader.
     """
     state, rises = evidence.state, evidence.state.writes.rises
+    led_term = (state.leaderships[-1].term or 0) if state.leaderships else 0
     if is_elected:
         term = leadership.term or (state.term or 0) + 1
-    elif leadership.leader is None and rises and rises[0].term < rises[-1].term:
+    elif leadership.leader is None and rises and max(rises[0].term, led_term) < rises[-1].term:
         term = rises[-1].term
     else:
         return 0
@@ -161,7 +177,9 @@ def _with_restarts(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Out
     if last is not None and not last.is_proved and (starts := _starts_ns(evidence, last.began_ns[1], last.lasted_ns)):
         observed = {node for node in evidence.voters if evidence.is_running(node, last.began_ns[1])}
         if evidence.lacks_quorum_without(len(observed | starts.keys())):
-            return (*outages[:-1], replace(last, is_proved=True))
+            may_have_written = last.is_leaderless and _has_missed_writes(evidence, last.began_ns[1])
+            lasted_ns = min(last.lasted_ns, max(starts.values())) if may_have_written else last.lasted_ns
+            return (*outages[:-1], replace(last, is_proved=True, lasted_ns=lasted_ns))
     down = _find_downtime(evidence)
     if down is None:
         return outages
@@ -275,6 +293,7 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     own = evidence.valid.get(leadership.leader or "")
     is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < evidence.now_ns
     can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked and not is_outdated
+    can_lead = can_lead and not (outage.had_leader and has_waiting(evidence, leadership.leader or ""))
     has_committed = len(rises) > 1 and rises[0].term < rises[-1].term == evidence.state.term
     is_elected = can_lead or (has_committed and rises[-1].at_ns >= outage.began_ns[0] and not outage.shortest_ns)
     is_followed = outage.is_leaderless and any(

@@ -21,6 +21,7 @@ REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTi
 MIN_BACKLOG: Final = 5
 """Fewer entries are only in flight. Our choice, fitted to runs with faults."""
 MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
+_REGULAR_RISES: Final = 4  # our choice: three pauses show how often a cluster writes
 _IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
 _SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
 BEYOND_DISTANCE_MS: Final = 500
@@ -165,10 +166,12 @@ def why_blocked(evidence: Evidence, node: str) -> str:
         # Waiting is only useful if the end of a normal election would be reported meanwhile.
         can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
         since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
+        if can_wait and observer.report.has_role(Role.FOLLOWER):
+            since_ns = max(since_ns, _standing(statuses, "has_leader")[-1].at_ns)
         return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
-    if _votes_in_vain(evidence, statuses):
+    if evidence.leader_of(node) is None and _votes_in_vain(evidence, statuses):
         return "has no leader"
-    if is_stuck_leader(evidence, node):
+    if is_stuck_leader(evidence, node) or _appends_in_vain(evidence, statuses):
         return "commits nothing, although writes are pending"
     standing = _standing(statuses, "applied_index")
     if _stood_ns(evidence, standing) < blocked_ns:
@@ -176,19 +179,44 @@ def why_blocked(evidence: Evidence, node: str) -> str:
     if (standing[0].unapplied and standing[1].unapplied) or twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"
     if standing[0].role is Role.LEADER:
-        return "has no majority" if evidence.has_majority(node) is False else ""
-    leader = standing[0].leader or ""
+        return "has no majority" if _has_lost_majority(evidence, node) else ""
+    leader = evidence.leader_of(node) or ""
     contact = evidence.contacts(node).get(leader)
-    return "gets nothing from its leader" if (contact and contact.is_lost) or evidence.has_no_leader(leader) else ""
+    is_unled = (contact and contact.is_lost) or evidence.has_no_leader(leader) or _has_lost_majority(evidence, leader)
+    return "gets nothing from its leader" if is_unled else ""
+
+
+def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
+    """Return whether a leader reports that, or else its regular writes ended when a majority stopped reporting."""
+    status, rises = evidence.status(leader), evidence.state.writes.rises
+    if status is None or status.role is not Role.LEADER:
+        return False
+    if evidence.contacts(leader) or len(rises) < _REGULAR_RISES:
+        return evidence.can_commit(leader) is False
+    silent = evidence.voters & evidence.observers.keys() - evidence.valid.keys()
+    lost_ns = max((evidence.observers[node].report.reported_ns for node in silent), default=0)
+    pause_ns = max(after.at_ns - before.at_ns for before, after in pairwise(rises[-_REGULAR_RISES:]))
+    has_ended_with_them = abs(rises[-1].after_ns - lost_ns) <= pause_ns + evidence.capabilities.status_period_ns
+    is_overdue = status.at_ns - rises[-1].at_ns > pause_ns + BLOCKED_NS
+    return evidence.lacks_quorum_without(len(silent)) and has_ended_with_them and is_overdue
 
 
 def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
-    """Return whether a follower that names no leader has followed a candidate into two terms, without a commit."""
-    last = _standing(statuses[-3:], "commit_index")
-    if len({status.term for status in last if status.role is Role.FOLLOWER and status.leader is None}) < 3:
+    """Return whether a follower has gone through two elections, its own or a candidate's, without a commit."""
+    standing = _standing(statuses, "commit_index")
+    if len({status.term for status in standing[:3] if status.leader is None}) < 3:
         return False
-    others = filter(None, map(evidence.status, evidence.valid))
-    return any(other.role is Role.CANDIDATE and (other.term or 0) >= (last[0].term or 0) for other in others)
+    current = filter(None, map(evidence.status, evidence.valid))
+    rivals = (other for other in current if (other.term or 0) >= (standing[0].term or 0))
+    return any(status.role is Role.CANDIDATE for status in (*standing, *rivals))
+
+
+def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
+    """Return whether a member gets new entries and no commits, as from a leader without a majority."""
+    waiting = list(takewhile(lambda status: status.uncommitted, _standing(statuses, "commit_index")))
+    return (
+        _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS) and waiting[0].uncommitted > waiting[-1].uncommitted
+    )
 
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
@@ -206,7 +234,9 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
 
 
 def has_waiting(evidence: Evidence, node: str) -> bool:
-    """Return whether the member has entries to apply, or its clients' writes wait or fail."""
+    """Return whether the member has entries to commit or to apply, or its clients' writes wait or fail."""
     measurements, last = evidence.measurements(node), statuses_of(evidence, node)[-2:]
     is_waiting = len(last) == 2 and all(status.unapplied for status in last)
+    if len(last) == 1:
+        is_waiting = last[0].role is Role.LEADER and bool(last[0].uncommitted)
     return is_waiting or (bool(measurements) and bool(measurements[-1].pending or measurements[-1].failed))

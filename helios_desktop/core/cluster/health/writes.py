@@ -118,7 +118,7 @@ class _Facts:
     def leader_is_stuck(self) -> bool:
         """The leader gets no responses, or commits nothing although a majority responds."""
         evidence, leader = self.evidence, self.leadership.leader or ""
-        is_stuck = signs.is_stuck_leader(evidence, leader) and bool(evidence.has_majority(leader))
+        is_stuck = signs.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
         return (is_stuck or self.leadership.gets_no_responses) and not self.few_just_wait
 
     @property
@@ -130,7 +130,7 @@ class _Facts:
     def election_fails(self) -> bool:
         """There is no leader, and that has lasted longer than a normal election."""
         evidence = self.evidence
-        is_cut_off = any(evidence.has_majority(node, evidence.cut_off_ns) is False for node in self.claimants)
+        is_cut_off = any(evidence.can_commit(node, evidence.cut_off_ns) is False for node in self.claimants)
         return self.leadership.exists is False and (self.quorum_is_blocked or is_cut_off) and not self.few_just_wait
 
     @cached_property
@@ -154,8 +154,9 @@ class _Facts:
 
     @property
     def quorum_is_lost(self) -> bool:
-        """So many voters are lost that the others are no quorum."""
-        return self.evidence.lacks_quorum_without(sum(self.members[node].is_lost for node in self.evidence.voters))
+        """So many voters are lost that the others are no quorum, and no leader was seen to commit without them."""
+        evidence, lost = self.evidence, sum(self.members[node].is_lost for node in self.evidence.voters)
+        return evidence.lacks_quorum_without(lost) and not any(map(evidence.commits_without_majority, self.claimants))
 
     # Why the last writes may prove nothing
 
@@ -190,6 +191,15 @@ class _Facts:
         return self.quiet_ns <= _MAX_GAP_NS and all(rise.after_ns < due_ns for rise in self.history.rises)
 
     @property
+    def leader_has_gone(self) -> bool:
+        """The last leader is no longer known to lead, and the recent writes can all have been its last ones."""
+        last = next(reversed(self.evidence.state.leaderships), None)
+        if last is None or self.leadership.leader is not None or self.quiet_ns > _MAX_GAP_NS:
+            return False
+        gone_ns = last.until_ns or self.evidence.now_ns
+        return all(rise.term <= (last.term or rise.term) and rise.after_ns < gone_ns for rise in self.history.rises)
+
+    @property
     def is_connecting(self) -> bool:
         """The first attempt to reach some member has not ended."""
         return self.evidence.is_connecting()
@@ -211,7 +221,7 @@ class _Facts:
     def is_led(self) -> bool:
         """There is a leader, and it does not report that it lacks a majority."""
         leaders = [self.leadership.leader] if self.leadership.leader else self.claimants
-        return bool(self.leadership.exists) and all(self.evidence.has_majority(node) is not False for node in leaders)
+        return bool(self.leadership.exists) and all(self.evidence.can_commit(node) is not False for node in leaders)
 
     @property
     def sees_only_followers(self) -> bool:
@@ -308,7 +318,7 @@ _VERDICTS: Final = (
     _Row("blocked_here", lambda f: f.all_seen_are_blocked and not f.is_connecting, Writes.UNKNOWN, _BLOCKED_HERE),
     _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, "No write has been seen since the outage began."),
     _Row("unobserved", lambda f: not f.evidence.valid, Writes.UNKNOWN),
-    _Row("electing", lambda f: f.leadership.exists is False, Writes.UNKNOWN),
+    _Row("electing", lambda f: f.leadership.exists is False or f.leader_has_gone, Writes.UNKNOWN),
     _Row("too_few", lambda f: f.quorum_is_lost, Writes.UNKNOWN),
     _Row("outdated", lambda f: f.stalled_since or f.index_has_fallen or f.ended_with_leader, Writes.UNKNOWN),
     _Row("too_early", lambda f: f.is_warming_up, Writes.UNKNOWN, "The next reports will show whether writes work."),

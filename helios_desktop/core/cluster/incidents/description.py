@@ -258,7 +258,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         # Only the seconds count in which it was proved, and the proof takes some.
         parts.append((slow_ns, f"{slow} for at least {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
-        verb = outage.verb if outage.shortest_ns else "possibly paused"
+        verb = outage.verb if outage.shortest_ns or outage.is_lasting else "possibly paused"
         where = "" if outage.is_proved else " on the observed members"
         verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
         parts.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
@@ -296,7 +296,7 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
     if not outage.is_proved:
         return "It is unknown whether the others could write."
     if outage.ended_ns is None:
-        return "They have not recovered yet." if is_lasting else ""
+        return "They have not recovered yet." if is_lasting and outage.is_lasting else ""
     if incident.outage_count > 1:
         return f"That was the longest of {incident.outage_count} interruptions."
     if incident.is_logged:

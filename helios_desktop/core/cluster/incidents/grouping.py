@@ -54,6 +54,20 @@ def update_incidents(
     return replace(state, open_incidents=still_open, resolved_ns=resolved_ns, recent_findings=tick.remembered()), events
 
 
+def refresh_outages(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
+    """Update the outages of the open incidents between two ticks, so that no row contradicts the headline."""
+    incidents = tuple(_with_present_outages(incident, state) for incident in state.open_incidents)
+    return replace(state, open_incidents=incidents), list(_changes(state.open_incidents, incidents, observation))
+
+
+def _with_present_outages(incident: Incident, state: ClusterState) -> Incident:
+    latest = {outage_key(outage): outage for outage in state.outages[-_MAX_OUTAGES:]}
+    by_start = {outage.began_ns[0]: outage for outage in latest.values()}
+    # After its end, restarts can prove an outage, and that it had begun earlier than was known.
+    outages = (latest.get(outage_key(old)) or by_start.get(old.began_ns[0], old) for old in incident.outages)
+    return replace(incident, outages=tuple(outages))
+
+
 def _after_last_incident(span: Span, incidents: Sequence[Incident], tick: Tick) -> Span:
     """Return a span that reaches back into a closed incident as beginning with the present trouble."""
     resolved_ns = tick.facts.state.resolved_ns
@@ -71,12 +85,9 @@ def _continued(incident: Incident, tick: Tick) -> Incident:
     """Extend or end the spans and outages of an incident, or close it."""
     if not (incident.spans and all(span.cause in RULES for span in incident.spans)):
         return replace(incident, is_closed=True)  # from the checkpoint of another version
-    latest = {outage_key(outage): outage for outage in tick.facts.state.outages[-_MAX_OUTAGES:]}
-    by_start = {outage.began_ns[0]: outage for outage in latest.values()}
-    has_outage = any(outage.ended_ns is None and outage_key(outage) in latest for outage in incident.outages)
-    # After its end, restarts can prove an outage, and that it had begun earlier than was known.
-    outages = (latest.get(outage_key(old)) or by_start.get(old.began_ns[0], old) for old in incident.outages)
-    incident = replace(incident, outages=tuple(outages))
+    known = set(map(outage_key, tick.facts.state.outages[-_MAX_OUTAGES:]))
+    has_outage = any(outage.ended_ns is None and outage_key(outage) in known for outage in incident.outages)
+    incident = _with_present_outages(incident, tick.facts.state)
     if not (has_outage or any(span.is_open for span in incident.spans)):
         return replace(incident, is_closed=tick.now_ns - incident.active_ns >= CALM_NS)
     return replace(incident, active_ns=tick.now_ns, spans=tuple(map(tick.continued, incident.spans)))

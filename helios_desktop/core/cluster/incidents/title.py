@@ -119,9 +119,13 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
     """Return the words of the rule for a part. `is_present`: in the present tense, if the part lasts."""
     rule, nodes, is_in_turn = RULES[part[0].cause], nodes_of(part), _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
+    detail = max(part, key=lambda fault: fault.weight).detail
+    if rule.is_planned and not nodes:  # each of them is another change
+        *earlier, last = (fault.detail for fault in part)
+        detail = ", then ".join([*earlier[:1], *(["others"] if earlier[1:] else []), last])
     text = rule.phrase(
         nodes,
-        max(part, key=lambda fault: fault.weight).detail,
+        detail,
         is_probable=not {fault.node for fault in part} <= {fault.node for fault in part if not fault.is_probable},
         is_over=not is_present or all(fault.until_ns is not None for fault in part),
         duration=duration and f" {duration}",

@@ -70,7 +70,14 @@ MAX_DELAY_NS: Final = 30 * NS
 _FIRST_ERROR_STATUS: Final = 400
 _DOCUMENTED: Final = Capabilities(dialect="documented")
 _NUMBERED: Final = Capabilities(numbers_messages=True, dialect="documented")
-_GO: Final = Capabilities(pushes_changes=False, names_leader=False, dialect="go_gateway")
+_GO: Final = Capabilities(
+    pushes_changes=False,
+    names_leader=False,
+    commits_with_half=True,
+    restarts_log=True,
+    spreads_membership=False,
+    dialect="go_gateway",
+)
 """The Go gateway pushes only two kinds of changes (wire.md §3)."""
 
 

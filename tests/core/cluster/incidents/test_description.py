@@ -83,7 +83,7 @@ def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", sorted(CAUSES))
 def test_description_of_a_simulated_fault_is_well_worded(kind: str) -> None:
-    run = Run(Scenario(kind, is_leader=True, duration_s=15), "documented")
+    run = Run(Scenario(kind, is_leader=True, duration_s=15), "ours")
     run.run()
     for incident in run.results[ALL_GATEWAYS].found:
         check_wording(describe_incident(incident, run.monitors[ALL_GATEWAYS].state, UTC))

@@ -5,10 +5,13 @@ from itertools import pairwise
 
 from helios_desktop.core.cluster.health.leader import find_elections
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues, unknown_members
 from helios_desktop.core.cluster.rules.lost_members import SETTLED_NS, changes, is_closed
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.cluster.state import LeadershipSpan
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING_NS
 
 
@@ -32,8 +35,19 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
         detail = f"{len(times_ns)} elections"
         text = f"There were {detail}, although no leader had stopped."
+        clues: tuple[Clue, ...] = ()
+        for leader in dict.fromkeys(span.leader for span in elections):
+            if unknown := members_text(unknown_members(facts, leader)):
+                detail += f"; {leader} became leader, but does not know {unknown}"
+                clues = local_clues(facts, "flapping", text)
+                break
         yield Finding(
-            text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns), lingers_ns=facts.now_ns - times_ns[-1]
+            text=text,
+            since_ns=times_ns[0],
+            detail=detail,
+            value=len(times_ns),
+            lingers_ns=facts.now_ns - times_ns[-1],
+            clues=clues,
         )
 
 
@@ -81,6 +95,7 @@ RULE = Rule(
             "Check the load and the disk of each member that was leader.", command=ON_HOST + "vmstat 1 5; iostat -x 1 5"
         ),
     ),
+    variants=VARIANTS,
     review=(
         Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
         Step("Check what else was running on the members that were leader.", command=ON_HOST + "journalctl {period}"),

@@ -1,20 +1,36 @@
 """The commit index of a running process went down, which Raft rules out (Raft paper §5.4)."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.incident import Span
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
+    valid = facts.evidence.valid
+    snapshots = (observer.report.snapshot for observer in valid.values())
+    may_have_snapshot = facts.leadership.leader not in valid or any(known and known.value.index for known in snapshots)
+    # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
+    if not (facts.evidence.capabilities.restarts_log and may_have_snapshot):
+        yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
+
+
+def find_regressions(facts: Facts, last_finding: Callable[[str], Span | None]) -> Iterator[Finding]:
+    """Yield a finding for each member whose commit index is below an earlier one of the same process.
+
+    Args:
+        facts: The present reports.
+        last_finding: Returns the last such finding for a member. Its value outlasts the statuses that are kept.
+    """
     for node, observer in facts.evidence.valid.items():
         report = observer.report
         # Before this connection, it may have been another process.
         statuses = [status for status in report.statuses if status.at_ns >= (observer.connection.opened_ns or 0)]
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
-        earlier = facts.recent(node, "commit_regressed")
+        earlier = last_finding(node)
         highest = max(0, 0 if earlier is None else int(earlier.value or 0), *indices)
         # One status can be late, and only a later uptime shows that there was no restart.
         if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:

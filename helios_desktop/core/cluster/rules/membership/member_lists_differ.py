@@ -5,6 +5,7 @@ from itertools import combinations
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.rule import Query, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import members_text
@@ -30,7 +31,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 {member.id for member in (*first.value, *second.value) if (member.member_id or member.id) in disputed}
             )
             text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
-            yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns)
+            clues = local_clues(facts, "member_lists_differ", text)
+            yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns, clues=clues)
             return
 
 
@@ -50,5 +52,6 @@ RULE = Rule(
         Step("Compare the member lists.", command=Query.MEMBER_LIST),
         Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),
     ),
+    variants=VARIANTS,
     review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
 )

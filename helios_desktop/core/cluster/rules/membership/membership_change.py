@@ -5,6 +5,7 @@ from itertools import chain, groupby
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
 from helios_desktop.core.cluster.rules.rule import Query, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
@@ -40,6 +41,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         text = f"{waiting[0].node} is not participating yet."
     level = Health.DEGRADED if waiting else Health.HEALTHY
     clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
+    clues += local_clues(facts, "membership_change", "")
     for node in sorted({change.node for change in recent} & facts.evidence.valid.keys()):
         if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
             shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
@@ -84,6 +86,7 @@ RULE = Rule(
             Query.MEMBER_LIST,
         ),
     ),
+    variants=VARIANTS,
     review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
     is_planned=True,
 )

@@ -1,0 +1,62 @@
+"""A leader of the Go server of Helios has taken a snapshot, and its log is shorter than its commit index.
+
+Its followers show that too: their commit indices fall to the length of that log.
+"""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import Finding, Health, Writes
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    evidence, leader = facts.evidence, facts.leadership.leader or ""
+    if not evidence.capabilities.restarts_log:
+        return
+    status, earlier = evidence.status(leader), facts.recent(cause="snapshot_stall")
+    if status is None:
+        for fallen in find_regressions(facts, lambda _node: earlier):
+            text = f"The commit index of {fallen.nodes[0]} fell below {fallen.detail}."
+            yield replace(fallen, nodes=(), text=text, detail="", is_probable=True)
+    elif facts.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
+        goes_on = earlier is not None and earlier.value == status.commit_index
+        if status.log_end < status.commit_index or goes_on:
+            index = count_text(status.commit_index)
+            yield Finding(
+                text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
+                level=Health.CRITICAL,
+                evidence=evidence.valid[leader].report.last_report,
+                since_ns=facts.outage_since_ns,
+                detail=f"{leader}, at index {index}",
+                value=status.commit_index,
+            )
+
+
+_THRESHOLD = Step("Raise the snapshot threshold of the server.", "Each snapshot of a leader stops writes.")
+
+RULE = Rule(
+    name="snapshot_stall",
+    condition=_find,
+    reads="the commit index and the end of the log of each member",
+    rank=9,
+    label="Stalled after a snapshot",
+    active="the leader has {probably}stalled after a snapshot ({detail})",
+    resolved="the leader {probably}stalled after a snapshot{duration} ({detail})",
+    why="this is a defect of the Go server: after a snapshot its log begins at 1 again, and it commits nothing until "
+    "the log has passed the old commit index",
+    begins="The leader took a snapshot",
+    ends="It committed again",
+    advice=(
+        Step("Do not restart the leader.", "A node of the Go server cannot start from its snapshot."),
+        Step("Treat the writes from {at} on as failed.", "Commits resume only after enough further attempts."),
+        _THRESHOLD,
+    ),
+    review=(Step("Check which writes from {at} on were applied."), _THRESHOLD),
+    graphs=("commit_rate",),
+    disturbs=True,
+)

@@ -1,0 +1,36 @@
+"""What the rules say about the Go server of Helios, on which a change of membership stays on one member."""
+
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Step, Variant
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.sentences import sorted_names
+
+_ADVICE: Final = (
+    Step("Give all nodes the same peers, also in their configuration.", "Each new leader goes by its own list."),
+    Step("Stop a node that the leader does not know.", "It gets no heartbeats, and starts one election after another."),
+)
+VARIANTS: Final = {
+    "local": Variant("on the Go server, a change of membership never reaches the other nodes", _ADVICE, _ADVICE)
+}
+
+
+def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
+    """Return the clue that selects `VARIANTS` for a rule; none for a server that spreads such changes."""
+    return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
+
+
+def unknown_members(facts: Facts, node: str) -> list[str]:
+    """Return the nodes that a member does not list, although another one does, or they were added and not removed."""
+    lists = {
+        other: {member.id for member in observer.report.members.value}
+        for other, observer in facts.evidence.valid.items()
+        if observer.report.members is not None
+    }
+    if facts.evidence.capabilities.spreads_membership or node not in lists:
+        return []
+    last = {change.node: change.kind for change in facts.state.changes if change.kind in ("added", "removed")}
+    return sorted_names(
+        other for other in set(last).union(*lists.values()) - lists[node] if last.get(other) != "removed"
+    )
