@@ -131,9 +131,8 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
         return f"{text} The cluster tolerates {plural(tolerance, 'failure') if tolerance else 'no failure'}."
     if tolerance:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
-    voters = len(facts.evidence.voters)
-    if facts.evidence.capabilities.commits_with_half and voters % 2 == 0:
-        return f"{text} After one more failure, there is no majority."
+    if facts.evidence.is_half_enough:
+        return text  # they would go on after one more failure, but unsafely
     if any(member.is_lost for member in facts.members.values()):
         return f"{text} One more failure stops them."
     return f"{text.removesuffix('.')}, {'and' if facts.writes.writes is Writes.SLOW else 'but'} any failure stops them."

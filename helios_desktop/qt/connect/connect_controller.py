@@ -182,7 +182,7 @@ class ConnectController:
 
     async def _change_gateways(self, config: ClusterConfig, added: str, dropped: str) -> None:
         known = self._saved_cluster_of(config)
-        addresses = parse_addresses("\n".join((*known.addresses, added)))
+        addresses = parse_addresses("\n".join(known.addresses)) + (() if dropped else parse_addresses(added))
         kept = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
         saved_cluster = replace(known, addresses=tuple(kept))
         changed = make_config(saved_cluster, config.credentials)

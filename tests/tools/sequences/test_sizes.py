@@ -125,3 +125,17 @@ def test_fault_during_an_outage_is_not_its_cause() -> None:
 
 def test_one_follower_of_the_go_server_shows_that_its_leader_has_no_majority() -> None:
     check_loss_of_followers(1, Setup(5, "go", (1,)), 3, "kill")
+
+
+@pytest.mark.slow
+def test_further_loss_does_not_end_an_outage() -> None:
+    def plan(members: list[str]) -> list[TrueFault]:
+        return [TrueFault(10 if node == members[1] else 0, 60, "kill", node) for node in members[1:]]
+
+    (outage,) = SequenceRun(1, Setup(5, "guide", tuple(range(5))), plan).record().history().outages
+    assert outage.shortest_s > 45
+
+
+@pytest.mark.slow
+def test_candidates_that_are_cut_off_do_not_refute_a_leader_that_commits() -> None:
+    check_loss_of_followers(1, Setup(4, "go", tuple(range(4))), 2, "partition")

@@ -65,9 +65,9 @@ def test_rolling_restart_is_one_incident_with_a_fault_per_member(variant: str) -
     assert sorted((fault.cause, fault.node) for fault in incident.faults) == [("stopped", f"node{n}") for n in "123"]
 
 
-@pytest.mark.parametrize("variant", VARIANTS)
-def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage(variant: str) -> None:
-    results = Run(Scenario("split", LEADER, 4, 30.0), variant).run()
+def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage() -> None:
+    """The Go server would go on committing: see `sequences/test_sizes.py`."""
+    results = Run(Scenario("split", LEADER, 4, 30.0), "ours").run()
     assert_nothing_false(results)
     (incident,) = results[0].found
     assert incident.cause in ("partitioned", "no_leader")  # neither side is the one that is cut off

@@ -43,6 +43,7 @@ class Evidence:
     measured:     the reports of members whose last measurement is current, whether their status is or not
     voters:       the members that vote
     quorum:       how many of them are a majority
+    is_half_enough: its server elects and commits with one voter fewer than that
     is_partial:   there may be more members than are known
     cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
     conditions:   what the sources have themselves proved about the cluster or its members, by cause
@@ -70,6 +71,8 @@ class Evidence:
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
         self.voters = frozenset(node for node, member in state.members.items() if not member.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
+        # A Go leader commits only when a peer responds, so one of two is not enough.
+        self.is_half_enough = self.capabilities.commits_with_half and len(self.voters) % 2 == 0 and self.quorum > 2
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
         self.conditions: dict[str, list[ProvedCondition]] = {}
         for observer in state.observers.values():
@@ -238,7 +241,7 @@ class Evidence:
 
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster has no quorum without this many voters."""
-        return len(self.voters) - voters < self.quorum
+        return len(self.voters) - voters < self.quorum - self.is_half_enough
 
     def has_joined(self, node: str, within_ns: int) -> bool:
         """Return whether the member was added within that time."""
@@ -269,7 +272,7 @@ class Evidence:
             return False  # a revision also rises by entries that were committed long before
         absent = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
         lost = [contact for contact in absent if contact.is_lost]
-        if not (lost and self.lacks_quorum_without(len(lost))):
+        if not lost or len(self.voters) - len(lost) >= self.quorum:
             return False
         until_ns = lost[0].observation.received_ns
         since_ns = until_ns - min(contact.silent_ns for contact in lost) + _LAST_COMMIT_NS

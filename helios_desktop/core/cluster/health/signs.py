@@ -194,7 +194,8 @@ def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
     if evidence.contacts(leader) or len(rises) < _REGULAR_RISES:
         return evidence.can_commit(leader) is False
     silent = evidence.voters & evidence.observers.keys() - evidence.valid.keys()
-    lost_ns = max((evidence.observers[node].report.reported_ns for node in silent), default=0)
+    losses_ns = sorted(evidence.observers[node].report.reported_ns for node in silent)
+    lost_ns = max(losses_ns[: len(evidence.voters) - evidence.quorum + 1], default=0)  # the one that was too many
     pause_ns = max(after.at_ns - before.at_ns for before, after in pairwise(rises[-_REGULAR_RISES:]))
     has_ended_with_them = abs(rises[-1].after_ns - lost_ns) <= pause_ns + evidence.capabilities.status_period_ns
     is_overdue = status.at_ns - rises[-1].at_ns > pause_ns + BLOCKED_NS

@@ -16,7 +16,7 @@ from helios_desktop.core.model.health import Finding, Health, Writes
 
 def _find(facts: Facts) -> Iterator[Finding]:
     evidence, leader = facts.evidence, facts.leadership.leader or ""
-    if not evidence.capabilities.restarts_log:
+    if not evidence.capabilities.restarts_log or facts.writes.writes is Writes.WORKING:
         return
     status, earlier = evidence.status(leader), facts.recent(cause="snapshot_stall")
     if status is None:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
-from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import Span
 
 
@@ -14,7 +14,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     snapshots = (observer.report.snapshot for observer in valid.values())
     may_have_snapshot = facts.leadership.leader not in valid or any(known and known.value.index for known in snapshots)
     # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
-    if not (facts.evidence.capabilities.restarts_log and may_have_snapshot):
+    if not (facts.evidence.capabilities.restarts_log and may_have_snapshot) or facts.writes.writes is Writes.WORKING:
         yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
 
 
