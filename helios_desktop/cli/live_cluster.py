@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
 from typing import Final, TextIO
@@ -43,6 +43,7 @@ from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.tasks import Tasks
@@ -138,11 +139,16 @@ class Watch:
     """Runs a monitor. `on_connected` is called once, after the first valid status.
 
     `report` is called with a sentence if it starts during an outage, and later for each server that rejects the
-    connection. Once it has worked, the monitor retries everything.
+    connection. With `is_patient`, it also waits for an address that has never worked, and so may be mistyped.
     """
 
     def __init__(
-        self, monitor: Monitor, report: Callable[[str], None], on_connected: Callable[[], None] = lambda: None
+        self,
+        monitor: Monitor,
+        report: Callable[[str], None],
+        on_connected: Callable[[], None] = lambda: None,
+        *,
+        is_patient: bool = False,
     ) -> None:
         self._monitor = monitor
         self._report = report
@@ -152,7 +158,7 @@ class Watch:
         self._first_connection = FirstConnection(
             needs_status=Topic.STATUS in monitor.topics,
             gateways=gateways,
-            is_known=bool(config.saved_id) or monitor.knows_members,
+            is_known=is_patient or bool(config.saved_id) or monitor.knows_members,
         )
         self._refusals: dict[str, Cause] = {}
         self._result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()
@@ -199,26 +205,28 @@ class Watch:
                 others = ", including the members that were found earlier" if self._monitor.knows_members else ""
                 self._report(f"{first_connection.outage.summary} Still trying{others}.")
         elif not was_established:
-            self._monitor.config = replace(self._monitor.config, is_unattended=True)
             self._on_connected()
             self._handle_refusals()
         elif observation.kind is Kind.CONNECTION:
             self._handle_refusals()
 
     def _handle_refusals(self) -> None:
-        """Report each rejection once, and stop if the user has declined the logins to all servers."""
+        """Report each rejection once, and stop if all servers wait for a login that nobody can give any more."""
         observers = self._monitor.state.observers.values()
         for observer in observers:
-            if observer.connection.phase is Phase.REJECTED or observer.connection.cause is Cause.BAD_CREDENTIALS:
+            if needs_user(observer.connection.cause, has_worked=False):
                 if self._refusals.get(observer.name) is not observer.connection.cause:
                     self._refusals[observer.name] = observer.connection.cause
                     explanation = failure_message(observer)
                     self._report(f"{observer.name}: {explanation}")
             elif observer.connection.phase in RECEIVING:
                 self._refusals.pop(observer.name, None)
-        if {observer.connection.cause for observer in observers if observer.connection.phase is not Phase.CLOSED} == {
-            Cause.SSH_CANCELLED
-        }:
+        can_change = self._monitor.config.read_credentials is not None
+        wanted = [observer.connection for observer in observers if observer.connection.phase is not Phase.CLOSED]
+        if wanted and all(
+            connection.phase is Phase.REJECTED and (connection.cause is Cause.SSH_CANCELLED or not can_change)
+            for connection in wanted
+        ):
             self.stop(CommandResult(StopReason.CREDENTIALS_REFUSED))
 
     def _on_monitor_done(self, running: asyncio.Task[None]) -> None:

@@ -64,11 +64,12 @@ class RecordingResult:
 
 
 async def record_live(
-    cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO
+    cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO, is_patient: bool = False
 ) -> RecordingResult:
     """Record in the new file `path` until the time is over, a signal arrives, or the first connection fails.
 
     hint: what to do if the file cannot be written
+    is_patient: see `Watch`
 
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
     or if the first connection fails. If an outage lasts to the end, the file stays, and the result has the error.
@@ -90,7 +91,9 @@ async def record_live(
     progress = _RecordingProgress(appender, cluster.now_ns, err)
     duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
     connected = f"connected; recording {duration}"
-    watch = Watch(monitor, progress.print_message, on_connected=lambda: progress.print_message(connected))
+    watch = Watch(
+        monitor, progress.print_message, on_connected=lambda: progress.print_message(connected), is_patient=is_patient
+    )
     counters = EventCounters(monitor)
     remove_listeners = [monitor.listen(progress.count), monitor.listen(counters.count)]
     display = Tasks()  # the recording continues without its progress

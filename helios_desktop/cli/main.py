@@ -18,6 +18,7 @@ from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
 from helios_desktop.core.system.command_line import OutputError, check_option_values, collected_output, run_program
 from helios_desktop.core.system.log_file import log_path, logging_to
+from helios_desktop.core.system.lookups import isolate_lookups
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
@@ -121,6 +122,7 @@ class _Program(click.Group):
 def _run(context: click.Context, reporter: ErrorReporter) -> int:
     async def run(coroutine: Coroutine[Any, Any, int]) -> int:
         asyncio.get_running_loop().set_exception_handler(reporter.handle_loop_error)
+        isolate_lookups(asyncio.get_running_loop())
         return await coroutine
 
     try:

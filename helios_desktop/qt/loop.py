@@ -21,6 +21,7 @@ import qasync
 from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject, QTimer, qInstallMessageHandler
 from PySide6.QtWidgets import QApplication, QWidget
 
+from helios_desktop.core.system.lookups import isolate_lookups
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.process import start_exit_deadline
 
@@ -217,6 +218,7 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
 def new_loop(app: QApplication) -> asyncio.AbstractEventLoop:
     """Make an asyncio loop that runs on the application's event loop. Prefer `run`."""
     loop: asyncio.AbstractEventLoop = _Loop(_Application(app))
+    isolate_lookups(loop)
     return loop
 
 

@@ -16,7 +16,7 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
     "helios_desktop/core/journal/appender.py: open": "its failure is logged, and raises the alert `not_recording`",
-    "server/helios_gateway/recorder/isolation.py: getaddrinfo": "the thread passes every exception to the callers",
+    "helios_desktop/core/system/lookups.py: getaddrinfo": "the thread passes every exception to the callers",
     "helios_desktop/qt/worker.py: __init__": "the thread passes every exception to the loop, and continues",
     "helios_desktop/qt/playback/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
     "helios_desktop/etcd/live/front.py: read_from": "it takes the result of each call that it does not cancel",

@@ -153,7 +153,8 @@ def shell(tmp_path: Path, loaded_program: subprocess.Popen[str]) -> Shell:
 
 
 @contextmanager
-def _gateway(*arguments: str) -> Iterator[str]:
+def gateway_process(*arguments: str) -> Iterator[str]:
+    """Run `helios-gateway`, and yield its address."""
     process = subprocess.Popen(
         [sys.executable, "-m", "helios_gateway", "--port", "0", *arguments],
         stdout=subprocess.PIPE,
@@ -166,25 +167,27 @@ def _gateway(*arguments: str) -> Iterator[str]:
         for line in process.stdout:
             output.append(line)
             if "serving node" in line:
-                yield line.rpartition(" at ")[2].strip()
                 break
         else:
             raise AssertionError("".join(output))
-        process.terminate()
-        process.stdout.read()
+        try:
+            yield output[-1].rpartition(" at ")[2].strip()
+        finally:
+            process.terminate()
+            process.stdout.read()
 
 
 @pytest.fixture(scope="module")
 def gateway() -> Iterator[str]:
     """The address of a `helios-gateway` with the demo's accounts."""
-    with _gateway("--seed", "7") as url:
+    with gateway_process("--seed", "7") as url:
         yield url
 
 
 @pytest.fixture
 def own_gateway() -> Iterator[str]:
     """The address of a `helios-gateway` that the test may break."""
-    with _gateway("--seed", "7") as url:
+    with gateway_process("--seed", "7") as url:
         yield url
 
 

@@ -245,7 +245,7 @@ def captured(path: Path) -> list[Observation]:
             seen.append(Observation(name, 1, at_ns, Kind.SENT, row["raw"]))
         elif "close_code" in row and name in open_ones:
             for phase, cause in ((Phase.BACKOFF, Cause.SERVER_CLOSED), (Phase.CONNECTING, Cause.NONE)):
-                seen.append(connection_observation(name, 1, at_ns, ConnectionChange(phase, cause)))
+                seen.append(connection_observation(name, 1, at_ns, ConnectionChange(phase, cause, attempt=1)))
             change = ConnectionChange(Phase.BACKOFF, Cause.REFUSED)
             seen.append(connection_observation(name, 1, at_ns, change))
     last_s = (seen[-1].received_ns - START_S * NS) // NS

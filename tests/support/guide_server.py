@@ -10,6 +10,7 @@ from typing import Any, Final
 import jwt
 from aiohttp import web
 from aiohttp.test_utils import TestServer
+from aiohttp.typedefs import Middleware
 
 USERNAME: Final = "admin"
 PASSWORD: Final = "admin123"
@@ -123,9 +124,9 @@ class GuideServer:
 
 
 @asynccontextmanager
-async def guide_server() -> AsyncIterator[GuideServer]:
-    """Serve on a free port of this machine."""
-    guide, app = GuideServer(), web.Application()
+async def guide_server(*proxies: Middleware) -> AsyncIterator[GuideServer]:
+    """Serve on a free port of this machine. `proxies` see each request first."""
+    guide, app = GuideServer(), web.Application(middlewares=proxies)
     app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])
     async with TestServer(app) as server:
         guide.url = str(server.make_url(""))

@@ -74,7 +74,10 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     try:
         hint = "Choose another file name or folder."
-        recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err)
+        recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err, is_patient=True)
+        if old is not None and recorded.result.error is not None:
+            remove(path)  # failed attempts are not worth more than the earlier recording
+            raise recorded.result.error
         err.write(f"{recorded.summary}\n")
         manifest = _finish_file(path, recorded, err)
     except CommandError as error:

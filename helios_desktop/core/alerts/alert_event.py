@@ -12,7 +12,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 
 _ALERT_TYPES: Final[Mapping[AlertKind, frozenset[str]]] = {
     "incident": frozenset({"incident", "outage", "incident_changed"}),
-    "observer_lost": frozenset({"connection_lost", "connection_rejected", "status_timeout"}),
+    "observer_lost": frozenset({"connection_lost", "connection_failed", "connection_rejected", "status_timeout"}),
 }
 _ALERT_DELAY_NS: Final = 2_000_000_000
 """Conditions are checked about once per second, so an alert can begin this long after its event."""

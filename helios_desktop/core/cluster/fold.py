@@ -29,6 +29,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
     end_gaps_of_removed,
     gap_event,
     gaps_after,
+    is_failure_a_gap,
 )
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported, sample_resting
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
@@ -42,10 +43,12 @@ from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange
 from helios_desktop.core.model.observation import (
     CONNECTED,
+    FAILED,
     HELIOS_SOURCE,
     RECEIVING,
     Cause,
     ConnectionChange,
+    Diagnosis,
     Kind,
     Observation,
     Phase,
@@ -138,6 +141,8 @@ def _count(
     after = apply_reading(before, reading, observation)
     if other_cluster is not before.other_cluster:
         after = replace(after, other_cluster=other_cluster)
+    if before.report.status is not None and after.node not in (None, before.node) and after.capabilities.has_topics:
+        after = replace(after, is_balanced=True, commit_sample=None, counter_samples={}, interval_means={})
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
@@ -278,6 +283,8 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
     is_new_phase = change.phase is not observer.connection.phase
     if observer.connection.phase in CONNECTED and change.phase not in CONNECTED:
         observer = close_connection(observer)
+    if observer.is_balanced and change.phase is Phase.SYNCING:
+        observer = replace(observer, report=MemberReport())  # only its first status says which node this is
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
     connection = replace(
@@ -307,13 +314,19 @@ def _connection_events(
     )
     if is_same or not before.capabilities.has_connection:
         return []
-    event_type = "connection"
-    if change.phase is Phase.REJECTED or (change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE):
-        event_type = "connection_rejected"
-    elif change.phase is Phase.BACKOFF and before.connection.phase in CONNECTED:
-        event_type = "connection_lost"
+    types = []
+    if change.phase in FAILED and before.connection.phase in CONNECTED:
+        types.append("connection_lost")
+    elif change.phase in FAILED and not before.connection.attempt and is_failure_a_gap(state, before):
+        types.append("connection_failed")
+    is_rejected = change.phase is Phase.REJECTED or (
+        change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
+    )
+    if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # that was only our attempt without a login
+        types.append("connection_rejected")
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
-    return [Event(event_type, observation.received_ns, "", before.name, _node_of(state, before), body, observation)]
+    at_ns, node = observation.received_ns, _node_of(state, before)
+    return [Event(name, at_ns, "", before.name, node, body, observation) for name in types or ["connection"]]
 
 
 def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:

@@ -191,6 +191,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     """Outlasts the connection: `freshness` says whether the report is current."""
     is_simulated: bool = False
     """The last message said that the cluster is simulated."""
+    is_balanced: bool = False
+    """Its address has led to more than one node, as that of a load balancer does."""
     raft_disabled: Sourced[str] | None = None
     """The REST response that said that Raft is not enabled. A status or the end of the connection clears it."""
     other_cluster: Sourced[str] | None = None

@@ -48,7 +48,7 @@ class ClusterConfig:
     ask:                 asks the user for what SSH needs; None if there is no user
     past:                what a monitor begins with
     remarks:             sentences about the logs of that past: what was read, and what is missing
-    is_unattended:       no user reconnects, so a monitor also retries what was rejected
+    is_unattended:       no user sees the start, so a monitor also retries a login that has never worked
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
     slowdown:            etcd members are polled this many times less often than usual

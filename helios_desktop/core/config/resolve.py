@@ -20,7 +20,7 @@ from helios_desktop.core.config.cluster_config import (
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
+from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name, split_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError, parse_jump_hosts, short_name
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
@@ -32,6 +32,7 @@ from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
+_HTTPS_PORT: Final = 443
 _MAX_PORT: Final = 65_535
 _MAX_SECRET_BYTES: Final = 64 * 1024
 
@@ -100,6 +101,8 @@ async def resolve_cluster(
         source, environment = await _with_local_access(source, environment)
     tls = _tls(source, saved_cluster)
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
+    if source.allows_plain_text and saved_cluster is None and not tls.is_requested:
+        addresses = tuple(map(_without_assumed_tls, addresses, split_addresses(source.name)))
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
     _check_tls_options(source, addresses)
@@ -118,6 +121,7 @@ async def resolve_cluster(
         await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
     if credentials is None:
         credentials = await _ask_password(username, short_name(addresses), prompt) if username else Credentials()
+    can_change = bool(source.password_file or source.token_file or saved_cluster)
     config = ClusterConfig(
         short_name(addresses),
         addresses,
@@ -128,7 +132,7 @@ async def resolve_cluster(
         jump_hosts=jump_hosts,
         ask=prompt,
         is_unattended=is_unattended,
-        read_credentials=partial(_read_again, source, find_credentials),
+        read_credentials=partial(_read_again, source, find_credentials) if can_change else None,
     )
     if config.skips_verify:
         _log.warning("%s: %s %s", config.name, NOT_VERIFIED, NOT_VERIFIED_ADVICE)
@@ -204,6 +208,12 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
     except AddressError as error:
         raise InvalidSourceError(str(error)) from None
+
+
+def _without_assumed_tls(address: Address, text: str) -> Address:
+    """Return a gateway's address with http, unless its text has a scheme or its port is that of https."""
+    is_assumed = address.is_helios and "://" not in text and address.port != _HTTPS_PORT
+    return replace(address, scheme="http") if is_assumed else address
 
 
 def _jump_hosts(

@@ -452,6 +452,6 @@ def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
 
 
 def node_name_of(name: str, state: ClusterState) -> str:
-    """Return the node of this gateway; the name of the gateway if the node is unknown."""
+    """Return the node of this gateway; the name of the gateway if the node is unknown, or changes."""
     observer = state.observers.get(name)
-    return name if observer is None or observer.node is None else observer.node
+    return name if observer is None or observer.node is None or observer.is_balanced else observer.node

@@ -87,6 +87,8 @@ def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
         case "connection_lost", ConnectionEvent(cause=cause):
             why = f"({cause.value.replace('_', ' ')})" if cause.value else ""
             return f"Helios Desktop lost its connection to {subject}", why
+        case "connection_failed", ConnectionEvent(reason=reason):
+            return f"Helios Desktop could not connect to {subject}.", as_sentence(reason) if reason else ""
         case "gap", Gap(cause="disconnected", until_ns=int(until_ns), since_ns=since_ns):
             return f"Helios Desktop reconnected to {subject}", f"after {duration_text(until_ns - since_ns)}"
         case "error", _:

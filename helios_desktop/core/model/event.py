@@ -34,13 +34,14 @@ _PHASE_TEXTS: Final = {
 _CAUSE_TEXTS: Final = {
     Cause.REFUSED: "connection refused",
     Cause.BAD_CREDENTIALS: "no valid login",  # also if none was sent
+    Cause.NOT_HELIOS: "unexpected response",
     Cause.NOT_ADMIN: "access denied",
     Cause.SERVER_CLOSED: "closed by the server",
 }
 
 
 class ConnectionEvent(Struct, frozen=True, gc=False):
-    """`connection`, `connection_lost`, `connection_rejected`: the monitor's connection entered another phase."""
+    """The body of `connection` and `connection_*`: the monitor's connection entered another phase."""
 
     phase: Phase
     cause: Cause
@@ -52,11 +53,16 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
         text = _PHASE_TEXTS.get(self.phase, self.phase.value)
         if self.phase is Phase.BACKOFF and self.attempt:
             text += f" (attempt {self.attempt})"
+        return f"{text}: {self.reason}" if self.reason else text
+
+    @property
+    def reason(self) -> str:
+        """The cause and its detail, as a phrase; "" if there are none."""
         cause = "" if self.cause is Cause.ASKED else _CAUSE_TEXTS.get(self.cause, self.cause.value.replace("_", " "))
         if not self.detail:
-            return f"{text}: {cause}" if cause else text
+            return cause
         # The message of the system often contains the cause already.
-        return f"{text}: {self.detail}" if cause in self.detail.lower() else f"{text}: {cause} ({self.detail})"
+        return self.detail if cause in self.detail.lower() else f"{cause} ({self.detail})"
 
     def record(self) -> dict[str, object]:
         return {

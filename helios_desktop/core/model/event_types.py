@@ -219,6 +219,12 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "If the connection does not come back, check that the server is running, and its log around {at}.",
         synonyms="disconnected offline",
     ),
+    "connection_failed": EventType(
+        Severity.WARNING,
+        "Helios Desktop could not connect to a server, so its data is missing from {at} on. The cluster may be fine. "
+        "If the connection is never made, run Test connection to see which step fails.",
+        synonyms="disconnected offline",
+    ),
     "connection_rejected": EventType(
         Severity.CRITICAL,
         "The server rejected the login, so retrying will not help. "

@@ -79,6 +79,8 @@ class Phase(StrEnum):
     CLOSED = "closed"  # disconnected by us
 
 
+FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
+"""Phases after a connection or an attempt has failed."""
 RECEIVING: Final = frozenset({Phase.LIVE, Phase.POLLING})
 """Phases in which status messages are expected."""
 CONNECTED: Final = RECEIVING | {Phase.SYNCING}
@@ -144,8 +146,12 @@ class Diagnosis(StrEnum):
     FORWARDED_PORT = auto()  # a member has responded at this address, which is not its own
     PROXY_NEEDS_LOGIN = auto()
     LOGIN_REQUIRED = auto()  # the server refused a client without credentials
+    USER_REQUIRED = auto()  # a member wants the token of a user. It has not refused a password
     TOKEN_EXPIRED = auto()
     TOKEN_REFUSED = auto()
+    NEW_TOKEN_REFUSED = auto()  # a login has just issued it
+    UPGRADE_REFUSED = auto()  # the login has worked, but the request for a WebSocket has not
+    REPLACED = auto()  # the address has worked, and now something else responds there
     LOGIN_INTERCEPTED = auto()  # a proxy has refused the login, or has replaced the server's refusal
     BAD_GATEWAY = auto()  # a reverse proxy does not reach the server
     WEB_PAGE = auto()

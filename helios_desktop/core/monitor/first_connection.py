@@ -1,7 +1,7 @@
 """Decides whether the first connection to a cluster has worked, and if not, why."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from typing import Final
 
@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import missing_status_c
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Malformed, ServerError
-from helios_desktop.core.model.observation import CONNECTED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
+from helios_desktop.core.model.observation import CONNECTED, FAILED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER, FailureMessage, explain
 from helios_desktop.core.system.terminal import printable
@@ -17,7 +17,6 @@ from helios_desktop.core.system.terminal import printable
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
 """Two status periods of a gateway, and a second more than a session waits for its first response."""
 
-_FAILED_PHASES: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
 
 OUTAGE_CAUSES: Final = frozenset(
     {
@@ -32,6 +31,10 @@ OUTAGE_CAUSES: Final = frozenset(
     }
 )
 """A cluster can recover from these, while the user changes nothing here."""
+_WRONG_ADDRESS_CAUSES: Final = frozenset(
+    {Cause.UNKNOWN_HOST, Cause.NO_ETCD, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.PROXY}
+)
+"""A mistyped address fails like this, and so does a right one during a deployment."""
 
 
 class FailureKind(IntEnum):
@@ -142,7 +145,7 @@ class FirstConnection:
 
     def _check_gateway(self, observer: ObserverState) -> None:
         name, proved = observer.name, " ".join(condition.text for condition in observer.report.conditions)
-        if observer.connection.phase in _FAILED_PHASES:
+        if observer.connection.phase in FAILED:
             explanation = failure_message(observer)
             kind, summary = failure_kind(observer.connection.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
@@ -154,7 +157,7 @@ class FirstConnection:
         elif observer.connection.phase in CONNECTED:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
-                self._failures[name] = self._missing_status(name)
+                self._failures[name] = replace(self._missing_status(name), is_outage=self._is_known)
 
     def _is_outage(self, observer: ObserverState) -> bool:
         if observer.connection.phase is not Phase.BACKOFF or not (
@@ -162,7 +165,7 @@ class FirstConnection:
         ):
             return False
         if (
-            observer.connection.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD}
+            observer.connection.cause in _WRONG_ADDRESS_CAUSES
             or observer.connection.diagnosis is Diagnosis.SSH_UNKNOWN_HOST
         ):
             return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it

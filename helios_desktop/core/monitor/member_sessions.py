@@ -36,7 +36,7 @@ from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
-from helios_desktop.core.sources.net.retry import UnattendedRetries
+from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
@@ -100,7 +100,7 @@ class MemberSessions:
         """The sessions with members that were found before this start, until a member list confirms them."""
         self._opened: dict[str, tuple[Address, str | None, Credentials]] = {}
         """By session: its address, node and credentials."""
-        self._retries = UnattendedRetries()
+        self._retries = Retries(has_user=not owner.config.is_unattended)
         self._reading: asyncio.Task[None] | None = None
         self._next_reading_ns = 0
 
@@ -145,19 +145,20 @@ class MemberSessions:
             if is_absent and is_due and not observer.capabilities.is_own_process and name in self.by_name:
                 self.by_name[name].skip_backoff()
 
-    def on_connection(self, observation: Observation) -> None:
-        """Note a change of the connection of a session."""
-        self._retries.on_change(observation.observer, connection_change(observation), self._steady_ns())
+    def on_connection(self, observation: Observation) -> Observation:
+        """Note a change of a session's connection. Return it with the time of the next attempt, if there is one."""
+        name = observation.observer
+        change = self._retries.on_change(name, connection_change(observation), self._steady_ns())
+        return connection_observation(name, observation.epoch, observation.received_ns, change)
 
     def retry_rejected(self) -> None:
-        """Retry what waits for a user, if it is due or there are new credentials. Call it about once per second."""
+        """Retry what was rejected, if it is due or there are new credentials. Call it about once per second."""
         now_ns = self._steady_ns()
         if self._group is None:
             return
-        for name, cause in self._retries.take_due(now_ns).items():
+        for name in self._retries.take_due(now_ns):
             if name in self.by_name:
-                if cause is Cause.BAD_CREDENTIALS:
-                    self._refused.allow(self._opened[name][2])
+                self._refused.allow_unconfirmed(self._opened[name][2])
                 self.by_name[name].reconnect_now()
         if self._retries.waiting and now_ns >= self._next_reading_ns and (not self._reading or self._reading.done()):
             self._next_reading_ns = now_ns + READ_CREDENTIALS_NS

@@ -216,8 +216,7 @@ class Monitor:
                 while True:
                     await asyncio.sleep(_until_tick_s(self.clock.steady_ns() - self._phase_ns))
                     self._sessions.retry_missing()
-                    if self.config.is_unattended:
-                        self._sessions.retry_rejected()
+                    self._sessions.retry_rejected()
                     if not self.feed.prepare_tick():
                         continue
                     reload_time_zone()  # for the terminal view, printed events and quiet hours
@@ -313,7 +312,7 @@ class Monitor:
     def _on_observation(self, observation: Observation) -> None:
         """Give an observation of this process, with its time by the steady clock, to the feed."""
         if observation.kind is Kind.CONNECTION:
-            self._sessions.on_connection(observation)
+            observation = self._sessions.on_connection(observation)
             if observation.observer in self._continued and connection_change(observation).phase in _CONNECTING:
                 return
             self._continued.discard(observation.observer)

@@ -61,6 +61,8 @@ def _lost_ns(state: ClusterState) -> int:
 
 
 def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:
+    if observer.is_balanced:
+        return False  # only a status says which node has responded
     stats = observer.traffic.topics[topic]
     # The guide has no REST, and names no period for these topics: no message means no change.
     if observer.capabilities.pushes_changes or not stats.requested or observer.report.status is None:

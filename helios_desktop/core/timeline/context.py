@@ -40,7 +40,7 @@ from helios_desktop.core.timeline.row import Row, RowKind, event_row
 
 CONTEXT_TYPES: Final = frozenset(
     {"leader_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
-    | {"monitor_suspended", "subscription"}
+    | {"connection_failed", "monitor_suspended", "subscription"}
 )
 """The events whose rows are made here."""
 _SAME_TIME_NS: Final = 12 * NS
@@ -227,11 +227,16 @@ class Context:
     def _disconnections(self, events: Sequence[tuple[Row, Fact]], faults: _Periods, *, is_live: bool) -> Iterator[Row]:
         """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
         groups: list[list[Row]] = []
+        open_until_ns: dict[str, int] = {}  # further attempts belong to the same row
         back_ns = defaultdict[str, list[int]](list)
         for row, body in events:
             if isinstance(body, Gap) and body.cause == "disconnected":
                 back_ns[row.observer].append(row.at_ns)
-            elif isinstance(body, ConnectionEvent) and not faults.cover(_name(row), _period(row), 0):
+                open_until_ns.pop(row.observer, None)
+            elif isinstance(body, ConnectionEvent) and open_until_ns.get(row.observer, 0) < row.at_ns:
+                open_until_ns[row.observer] = _next(self._ends_ns, row.at_ns)
+                if faults.cover(_name(row), _period(row), 0):
+                    continue
                 if not groups or not 0 <= row.at_ns - groups[-1][0].at_ns <= _TOGETHER_NS:
                     groups.append([])
                 groups[-1].append(row)
@@ -241,11 +246,12 @@ class Context:
                 min(_next(back_ns[row.observer], row.at_ns), _next(self._ends_ns, row.at_ns)) for row in group
             )
             names = members_text(sorted_names({_name(row) for row in group}))
+            verb = "could not connect" if first.type == "connection_failed" else "lost its connection"
             row = replace(
                 first,
                 severity=Severity.WARNING,
                 nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
-                subject=one_line(f"Helios Desktop lost its connection to {names}{'' if first.rest else '.'}"),
+                subject=one_line(f"Helios Desktop {verb} to {names}{'' if first.rest.startswith('(') else '.'}"),
             )
             yield replace(row, is_lasting=is_live) if until_ns == _NO_END else _with_end(row, until_ns)
 

@@ -189,7 +189,7 @@ class ConnectController:
         if saved_cluster.id:
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
-        await self._host.connect(changed)
+        await self._host.connect(dataclasses.replace(changed, read_credentials=config.read_credentials))
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
         for saved_cluster in saved_clusters:

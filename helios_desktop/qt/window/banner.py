@@ -70,6 +70,7 @@ class Banner(QFrame):
         self._signed_out: list[OpenCluster] = []
         self._symbol = QLabel()
         self.label = QLabel()
+        self.countdown = QLabel()
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
         self.go_to = FlatButton("Show")
@@ -217,7 +218,9 @@ class Banner(QFrame):
             offered.append(self.reconnect)
         if can_act and (needs_login or observer.connection.phase is Phase.REJECTED):
             offered.append(self.sign_in)
-        self._show(problem.level, problem.summary, problem.next_step, *offered)
+        self._show(
+            problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.now_ns)
+        )
         self._details = _details(problem, self._view.now_ns)
 
     def _offer_to_drop(self) -> bool:
@@ -256,7 +259,10 @@ class Banner(QFrame):
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
         return True
 
-    def _show(self, level: Health, cause: str, step: str, *offered: FlatButton, symbol: str = "") -> None:
+    def _show(
+        self, level: Health, cause: str, step: str, *offered: FlatButton, symbol: str = "", wait: str = ""
+    ) -> None:
+        self.countdown.setText(wait)
         theme = self._view.theme
         self._shown, self._details = (cause, step), f"{cause}\n{step}".strip()
         cause = self._view.names.shorten(cause)
@@ -308,6 +314,7 @@ class Banner(QFrame):
         row.setSpacing(PADDING)
         row.addWidget(self._symbol)
         row.addWidget(self.label, 1)
+        row.addWidget(self.countdown)
         row.addWidget(self.addresses)
         for button in self._buttons:
             button.set_font_size(13, QFont.Weight.Medium)

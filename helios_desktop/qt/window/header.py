@@ -260,7 +260,7 @@ class Header(QFrame):
         self.reconnect.setText("Connect" if self._is_disconnected else "Reconnect now")
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG
-        wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
+        wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)
         self.wait.show_parts(wait, "")
         is_off = Topic.STATUS not in self.subscriptions.topics
         is_unexplained = health.level is Health.UNKNOWN and not is_lost and not is_off
@@ -359,7 +359,9 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
     if problem is not None and health.level is Health.UNKNOWN:
         sentence = f"{problem.summary} {health.writes_text}"
         if not any(observer.connection.phase in RECEIVING for observer in state.observers.values()):
-            text, sentence = "Not connected", f"{problem.summary} {ClusterHealth().writes_text}"
+            # Until it has worked once, the user is still setting it up.
+            rest = ClusterHealth().writes_text if state.members else problem.next_step
+            text, sentence = "Not connected", f"{problem.summary} {rest}"
             since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
     lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
     if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
@@ -377,11 +379,3 @@ def _ago_text(age_ns: int) -> str:
         if (count := age_ns // (minutes * _MINUTE_NS)) > 0:
             return f"{plural(count, unit)} ago"
     return "just now"
-
-
-def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:
-    observer = problem.observer
-    if observer.connection.phase is not Phase.BACKOFF or observer.connection.retry_at_ns is None:
-        return ""
-    wait_s = max(0, -(-(observer.connection.retry_at_ns - now_ns) // NS))
-    return f"Attempt {observer.connection.attempt + 1} in {age_text(wait_s * NS)}"

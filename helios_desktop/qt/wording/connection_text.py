@@ -132,8 +132,9 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
 
 
 def needs_sign_in(observer: ObserverState) -> bool:
-    """Whether only other credentials can help."""
-    return observer.connection.phase in {Phase.REJECTED, Phase.LIVE} and observer.connection.cause in _NEED_SIGN_IN
+    """Whether other credentials would probably help."""
+    connection = observer.connection
+    return connection.cause in _NEED_SIGN_IN and connection.diagnosis is not Diagnosis.NEW_TOKEN_REFUSED
 
 
 def is_stale(observer: ObserverState, now_ns: int) -> bool:
@@ -300,6 +301,14 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
     def next_step(self) -> str:
         """What to do about it; "" for nothing."""
         return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
+
+    def countdown(self, now_ns: int) -> str:
+        """Return `Attempt 3 in 12 s`; "" if no attempt is scheduled."""
+        connection = self.observer.connection
+        if connection.phase is not Phase.BACKOFF or connection.retry_at_ns is None:
+            return ""
+        wait_s = max(0, -(-(connection.retry_at_ns - now_ns) // NS))
+        return f"Attempt {connection.attempt + 1} in {age_text(wait_s * NS)}"
 
 
 class ProblemTracker:

@@ -183,14 +183,17 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
 
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS, Cause.SSH_DENIED])
 async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
-    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, cause)
+    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.BACKOFF, cause)
     monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, phase(Phase.CONNECTING), refused)
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_lost" in out.getvalue()
-    assert "connection_rejected" in out.getvalue()
-    assert monitor.config.is_unattended
     assert err.getvalue().count(f"gw:8080: {explain(cause, '').summary[:-1]}") == 1
     assert "1 connection lost" in err.getvalue()
+
+
+async def test_refused_password_stops_tail(out: OutputStream, err: OutputStream) -> None:
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, phase(Phase.REJECTED, Cause.BAD_CREDENTIALS))
+    assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
 
 
 async def test_declined_ssh_login_stops_tail(out: OutputStream, err: OutputStream) -> None:

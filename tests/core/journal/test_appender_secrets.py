@@ -118,5 +118,5 @@ async def test_rejected_password_and_token_are_not_recorded(tmp_path: Path) -> N
             async with recorded(
                 tmp_path / f"{name}.journal", ClusterConfig("Real", (address,), credentials)
             ) as session:
-                await session.until(lambda: bool(session.times_in(Phase.REJECTED)))
+                await session.until(lambda: any(map(session.times_in, (Phase.REJECTED, Phase.BACKOFF))))
     assert files_with_any(tmp_path, [WRONG_PASSWORD, given]) == []

@@ -62,7 +62,7 @@ async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_
         member.has_users = has_users
         config, name = replace(stopped_cluster(), metrics_port=member.metrics_port), name_of(member)
         async with started(config, tmp_path, {name: earlier}) as monitor:
-            await until(lambda: bool(monitor.state.members) or has_phase(monitor, name, Phase.REJECTED))
+            await until(lambda: bool(monitor.state.members) or has_phase(monitor, name, Phase.BACKOFF))
             assert bool(monitor.state.members) is is_watched
             assert monitor.state.observers[name].connection.cause is (Cause.NONE if is_watched else Cause.OTHER_CLUSTER)
     assert member.count(Call.LOGIN) == (has_users and is_watched)

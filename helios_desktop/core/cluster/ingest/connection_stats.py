@@ -21,6 +21,7 @@ from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.event_types import PUSHED, topic_of
 from helios_desktop.core.model.messages import Unknown
 from helios_desktop.core.model.observation import (
+    FAILED,
     RECEIVING,
     STATUS_PERIOD_NS,
     Cause,
@@ -267,11 +268,15 @@ def gaps_after(
 def _gaps_after_phase_change(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, Gap | None]:
-    """Open a gap when a connection is lost, and end it when it is live again."""
+    """Open a gap when a connection is lost or cannot be made, and end it when it is live again."""
     gaps, now_ns = state.gaps, observation.received_ns
     if after.connection.phase in RECEIVING:
         return end_gap(gaps, now_ns, after.name, "disconnected")
-    if before.connection.phase not in RECEIVING or _open_gap(gaps, after.name, "disconnected", None) is not None:
+    if _open_gap(gaps, after.name, "disconnected", None) is not None:
+        return gaps, None
+    if before.connection.phase not in RECEIVING:
+        if after.connection.phase in FAILED and is_failure_a_gap(state, before):
+            gaps = add_gap(gaps, Gap(after.name, "disconnected", before.connection.since_ns or now_ns))
         return gaps, None
     if after.connection.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
         return gaps, None  # the monitor disconnected because the member was removed
@@ -279,6 +284,11 @@ def _gaps_after_phase_change(
     is_since_last = after.connection.cause in {Cause.SILENT, Cause.SLEPT}
     since_ns = before.traffic.last_ns if is_since_last and before.traffic.last_ns is not None else now_ns
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
+
+
+def is_failure_a_gap(state: ClusterState, observer: ObserverState) -> bool:
+    """Return False for a member that the monitor has found by itself, and may never be able to reach."""
+    return not (observer.capabilities.lists_servers and state.members)
 
 
 def is_reported_down(observer: ObserverState) -> bool:

@@ -82,6 +82,8 @@ class Tokens:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
         has_expired = self.expires_ns is not None and self.expires_ns <= now_ns
         refused = Diagnosis.TOKEN_EXPIRED if has_expired else Diagnosis.TOKEN_REFUSED
+        if self._received_ns is not None and not has_expired:
+            refused = Diagnosis.NEW_TOKEN_REFUSED
         return replace(failure, diagnosis=failure.diagnosis or (refused if self.token else Diagnosis.LOGIN_REQUIRED))
 
     def clear(self) -> None:

@@ -53,6 +53,8 @@ _MAX_BODY_BYTES: Final = 64 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""
+_BACKEND_DOWN: Final = frozenset({502, 503, 504})
+_NO_UPGRADE: Final = frozenset({426, 501})
 _FIELD_NAMES: Final = ("type", "data", *Envelope.__struct_fields__, *ServerError.__struct_fields__)
 _DIAGNOSES: Final = {502: Diagnosis.BAD_GATEWAY, 504: Diagnosis.BAD_GATEWAY}
 _CAUSES_BY_STATUS: Final = {
@@ -97,11 +99,14 @@ class GatewayClient:
         self._node = node
         self._protocols = protocols
         self._socket_token = ""
+        self._refusal_status = 0
+        self._is_blocked = False
         trace = aiohttp.TraceConfig()
         trace.on_request_headers_sent.append(self._on_headers_sent)
         self._http = HttpClient(
             endpoint,
             reuses_connections=False,  # an idle connection may be dead
+            keeps_cookies=True,
             middlewares=(self._raise_for_status,),
             traces=(trace,),
         )
@@ -112,9 +117,29 @@ class GatewayClient:
         await self._http.close()
 
     async def log_in(self, path: str) -> LoginAnswer:
-        """Request a token with username and password."""
+        """Request a token with username and password.
+
+        A proxy that blocks this machine refuses a request without a password too, and a gateway does not. While it
+        does, the password is not sent again, so that frequent retries cannot lock the account.
+        """
+        if self._is_blocked:
+            await self._raise_if_blocked(path)
         request = LoginRequest(self._credentials.username, self._credentials.password)
-        return await self._fetch_token(path, encode(request))
+        try:
+            return await self._fetch_token(path, encode(request))
+        except CallError as error:
+            is_doubtful = error.failure.diagnosis or self._refusal_status == HTTPStatus.FORBIDDEN
+            if error.failure.cause is Cause.BAD_CREDENTIALS and is_doubtful:
+                self._is_blocked = True
+                await self._raise_if_blocked(path)
+            raise
+
+    async def _raise_if_blocked(self, path: str) -> None:
+        async with self._http.request(hdrs.METH_GET, path, REQUEST_TIMEOUT_S, middlewares=()) as response:
+            body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
+        self._is_blocked = response.status == self._refusal_status
+        if self._is_blocked:
+            raise CallError(Failure(Cause.INTERCEPTED, self._http.describe_page(status_text(response.status), body)))
 
     async def refresh(self, refresh_token: str) -> LoginAnswer:
         """Request a token with a refresh token."""
@@ -243,8 +268,12 @@ class GatewayClient:
         raise CallError(self._failure_of(response, body))
 
     def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
-        """Return the failure for a response that is not the expected one. A web page is never quoted."""
+        """Return the failure for a response that is not the expected one. Of a web page, it has the title."""
         status, wait_s = response.status, parse_retry_after(response.headers)
+        if status in _BACKEND_DOWN:
+            self._http.drop_cookies()
+        if response.method == hdrs.METH_POST:
+            self._refusal_status = status
         if (failure := self._http.find_interception(response, body)) is not None:
             if response.method == hdrs.METH_POST and status in _LOGIN_REJECTED:
                 # The page can replace the gateway's own refusal, and retries could lock the account.
@@ -254,8 +283,13 @@ class GatewayClient:
             return Failure(Cause.NOT_HELIOS, f"{response.url.path}: not a Helios response", wait_s)
         error = decode_as(ServerError, body)
         said = error.error if isinstance(error, ServerError) and error.error else body
-        text = status_text(status) if is_web_page(response.headers, body) else self.redactor.detail(said)
+        is_page = is_web_page(response.headers, body)
+        text = self._http.describe_page(status_text(status), body) if is_page else self.redactor.detail(said)
         failure = _failure_of_status(status, text)
+        if status in _NO_UPGRADE and hdrs.UPGRADE in response.request_info.headers:
+            failure = replace(failure, diagnosis=Diagnosis.UPGRADE_REFUSED)
+        if status == HTTPStatus.BAD_REQUEST and "https" in text.lower() and not self._address.is_encrypted:
+            failure = Failure(Cause.TLS, failure.detail, diagnosis=Diagnosis.REDIRECTS_TO_TLS)
         if response.method == hdrs.METH_POST:  # a login
             if status in _LOGIN_REJECTED:
                 failure = replace(failure, cause=Cause.BAD_CREDENTIALS)

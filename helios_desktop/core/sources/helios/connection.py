@@ -8,7 +8,7 @@ import random
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Phase
+from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
@@ -43,17 +43,25 @@ from helios_desktop.core.sources.net.failures import (
     diagnose_socket_failure,
     may_be_proxy,
 )
-from helios_desktop.core.sources.net.retry import Backoff, is_rejection, needs_user
+from helios_desktop.core.sources.net.retry import (
+    MAX_LOGIN_RETRY_S,
+    MAX_RETRY_AFTER_S,
+    Backoff,
+    is_rejection,
+    needs_user,
+)
 
 STABLE_S: Final = 30.0
-"""After working for this long, the next failure counts as the first."""
+"""After working for this long, even a failure that is costly to repeat counts as the first."""
 SOCKET_RETRY_S: Final = 60.0
 """How often to try the WebSocket while polling over REST."""
 MAX_FAILED_POLLS: Final = 3
 """After this many failed status polls in a row, the connection is lost."""
 
 _CONNECTED_OR_CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE})
+_COSTLY: Final = frozenset({Cause.MESSAGE_TOO_BIG, Cause.TOO_SLOW, Cause.TOO_MANY, Cause.LOGIN_EXPIRED})
 _STATUS_ONLY: Final = frozenset({RestCall.STATUS})
+_WRONG_ADDRESS: Final = frozenset({Cause.NOT_HELIOS, Cause.NOT_FOUND})
 _NO_CALLS: Final[frozenset[RestCall]] = frozenset()
 
 
@@ -254,7 +262,7 @@ class Connection:
             else:
                 self._handle_failure(failure, now_ns)
         else:
-            permanent = needs_user(failure.cause, has_worked=True)
+            permanent = failure.cause is Cause.BAD_CREDENTIALS
             self._tokens.renewal_failed(now_ns, permanent=permanent, retry_after_s=failure.retry_after_s)
             if self.phase is Phase.AUTHENTICATING and is_rejection(failure.cause):
                 # The renewal was a precaution: connecting shows whether the current token is still valid.
@@ -424,7 +432,7 @@ class Connection:
             self._has_renewed_for_read = False
             self._emit(self._authenticator.fetch_token())
 
-    # Failures: log in again, retry later, or stop until the user has changed something
+    # Failures: log in again, retry later, or stop and leave the next attempt to `Retries`
 
     def _handle_failure(self, failure: Failure, now_ns: int) -> None:
         if failure.cause is Cause.BAD_CREDENTIALS:
@@ -456,14 +464,15 @@ class Connection:
         return self.phase in RECEIVING and now_ns - self._working_since_ns >= _ns(STABLE_S)
 
     def _back_off(self, failure: Failure, now_ns: int) -> None:
-        if self._is_stable(now_ns):
+        if self._is_stable(now_ns) or (self.phase in RECEIVING and failure.cause not in _COSTLY):
             self._backoff.failures = 0
         if failure.cause is Cause.SLEPT:
             self._backoff.after_suspension(now_ns)
         elif failure.cause is Cause.TOO_MANY:
             self._backoff.after_rate_limit(now_ns)
         else:
-            self._backoff.after_failure(now_ns, failure.retry_after_s)
+            limit_s = MAX_LOGIN_RETRY_S if failure.cause is Cause.TOO_MANY_LOGINS else MAX_RETRY_AFTER_S
+            self._backoff.after_failure(now_ns, min(failure.retry_after_s, limit_s))
         self._cancel_read()
         self._close_socket(now_ns)
         self._set_phase(Phase.BACKOFF, failure)
@@ -491,6 +500,9 @@ class Connection:
         self._set_phase(phase, reason)
 
     def _set_phase(self, phase: Phase, reason: Failure) -> None:
+        is_known = self.has_worked or bool(self._authenticator.path)
+        if is_known and reason.cause in _WRONG_ADDRESS and not reason.diagnosis:
+            reason = replace(reason, diagnosis=Diagnosis.REPLACED if self.has_worked else Diagnosis.UPGRADE_REFUSED)
         self.phase = phase
         self._reason = reason
         change = ConnectionChange(

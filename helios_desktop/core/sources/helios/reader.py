@@ -93,6 +93,7 @@ class Memory(Struct, frozen=True, gc=False):
     recent_pushes:    the `_fingerprint` of the last pushed changes, to recognise one that arrives twice
     ping_ns:          when the JSON ping was sent that has no pong yet; rtt_ns: how long the last one took
     clock_offset_ns:  the gateway's clock minus ours, from that ping. It may be `offset_error_ns` more
+    early_uptime:     waits for the first status of a new connection. From another node, it would look like a restart
     """
 
     is_live: bool = False
@@ -110,6 +111,7 @@ class Memory(Struct, frozen=True, gc=False):
     rtt_ns: int = 0
     clock_offset_ns: int | None = None
     offset_error_ns: int = 0
+    early_uptime: Sourced[Uptime] | None = None
 
     @property
     def is_go_gateway(self) -> bool:
@@ -131,7 +133,7 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
         return Reading(memory, report)
     if phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
-        memory = replace(memory, ping_ns=None, seq=None, previous_seq=previous_seq)
+        memory = replace(memory, ping_ns=None, seq=None, previous_seq=previous_seq, early_uptime=None)
     return Reading(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
 
 
@@ -298,6 +300,8 @@ def _is_stale_response(memory: Memory, report: MemberReport, body: Body, observa
         return False
     if last.observation.epoch != observation.epoch:
         return False
+    if safe_name(body.node_id) != report.node:
+        return True  # a load balancer has passed the request to another node
     before_ns, after_ns = _uptime_ns(memory.status), _uptime_ns(body)
     return before_ns is not None and after_ns is not None and after_ns < before_ns
 
@@ -351,7 +355,11 @@ def _apply(
     """Apply what `body` reports about the node. `timestamp` is the gateway's own, "" for a REST response."""
     match body:
         case Status():
-            return _apply_status(memory, report, body, observation, timestamp)
+            memory, report = _apply_status(memory, report, body, observation, timestamp)
+            if (early := memory.early_uptime) is not None:
+                return _apply_uptime(replace(memory, early_uptime=None), report, early.value, early.observation)
+        case Uptime() if memory.wants_status and report.status and report.status.observation.epoch != observation.epoch:
+            memory = replace(memory, early_uptime=Sourced(body, observation))
         case Uptime():
             return _apply_uptime(memory, report, body, observation)
         case Latency():

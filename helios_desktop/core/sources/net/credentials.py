@@ -101,6 +101,12 @@ class RefusedPasswords:
             del self._refused[key]
         return bool(found)
 
+    def allow_unconfirmed(self, credentials: Credentials) -> None:
+        """Allow this password again where only a proxy has refused it, and not the gateway itself."""
+        for key, (_gateway, failure) in list(self._refused.items()):
+            if key[:2] == (credentials.username, credentials.password) and failure.diagnosis:
+                del self._refused[key]
+
     def _check(self, credentials: Credentials, gateway: str) -> None:
         for refused_for in (gateway, ""):
             refused = self._refused.get((credentials.username, credentials.password, refused_for))

@@ -75,7 +75,7 @@ MESSAGES: Final = {
     ),
     Cause.NOT_HELIOS: Texts(
         "This is not a Helios {server}",
-        "Check the port, and whether it should be https:// instead of http://.",
+        "Check the scheme, the port and the path of the address.",
     ),
     Cause.OTHER_CLUSTER: Texts(
         "Not watched",
@@ -172,6 +172,18 @@ _DIAGNOSED: Final = {
     ),
     Diagnosis.TOKEN_EXPIRED: Texts("The token has expired", _SIGN_IN_AGAIN),
     Diagnosis.TOKEN_REFUSED: Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
+    Diagnosis.NEW_TOKEN_REFUSED: Texts(
+        "Signed in, but the new token was refused",
+        "A proxy may not pass on the Authorization header, or a load balancer may need sticky sessions.",
+    ),
+    Diagnosis.UPGRADE_REFUSED: Texts(
+        "The WebSocket was refused",
+        "A proxy may not pass on WebSocket upgrades or the token. Configure it for /ws/cluster, or bypass it.",
+    ),
+    Diagnosis.REPLACED: Texts(
+        "Something else responds in place of the {server}",
+        "This address has worked before. If it persists, check that the proxy passes on requests and WebSockets.",
+    ),
     Diagnosis.LOGIN_INTERCEPTED: Texts("A proxy or web server refused the login", _BYPASS),
     Diagnosis.BAD_GATEWAY: Texts(
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."

@@ -15,11 +15,11 @@ from aiohttp import hdrs
 from aiohttp.abc import ResolveResult
 
 from helios_desktop.core.model.formatting import size_text
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.net.interception import interception, is_web_page
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of, status_text
+from helios_desktop.core.sources.net.interception import interception, is_web_page, page_title
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_request
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
@@ -27,6 +27,8 @@ from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_clo
 from helios_desktop.core.system.version import PROGRAM, program_version
 
 CONNECT_TIMEOUT_S: Final = 10.0
+_MAX_COOKIES: Final = 20
+_MAX_TITLE_CHARACTERS: Final = 80
 _READ_BYTES: Final = 256 * 1024
 """aiohttp inflates about as much ahead as is asked for at once."""
 
@@ -37,7 +39,9 @@ class HttpClient:
     A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a
     server. Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
 
-    redactor: knows the credentials and the password of the proxy. Add each token that is sent
+    With `keeps_cookies`, it returns cookies, so that a load balancer keeps it on one node. They stay in memory.
+
+    redactor: knows the credentials, the cookies and the password of the proxy. Add each token that is sent
     """
 
     def __init__(
@@ -45,6 +49,7 @@ class HttpClient:
         endpoint: Endpoint,
         *,
         reuses_connections: bool,
+        keeps_cookies: bool = False,
         middlewares: Sequence[aiohttp.ClientMiddlewareType] = (),
         traces: Sequence[aiohttp.TraceConfig] = (),
     ) -> None:
@@ -52,6 +57,10 @@ class HttpClient:
         self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
         self._tls = endpoint.tls
+        # `unsafe` allows the cookies of an IP address. This jar only ever meets one server.
+        self._cookies = (
+            aiohttp.CookieJar(unsafe=True, quote_cookie=False) if keeps_cookies else aiohttp.DummyCookieJar()
+        )
         headers = {hdrs.USER_AGENT: f"{PROGRAM}/{program_version()}"}
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
@@ -60,7 +69,7 @@ class HttpClient:
             return aiohttp.ClientSession(
                 # A name may resolve to another address next time.
                 connector=aiohttp.TCPConnector(force_close=not reuses_connections, use_dns_cache=False, **limits),
-                cookie_jar=aiohttp.DummyCookieJar(),
+                cookie_jar=self._cookies,
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
                 headers=headers,
                 trust_env=False,  # it would also read passwords from ~/.netrc; `proxy_of` reads the proxy
@@ -92,6 +101,7 @@ class HttpClient:
             self._route(timeout_s, has_secret=has_secret) as (session, route),
             session.request(method, self._address.http_url(path), allow_redirects=False, **route, **options) as reply,
         ):
+            self._check_cookies()
             yield reply
 
     async def open_socket(
@@ -103,7 +113,28 @@ class HttpClient:
         """
         async with self._route(timeout_s, has_secret=has_secret) as (session, route):
             opened: aiohttp.ClientWebSocketResponse = await session.ws_connect(url, **route, **options)
+            self._check_cookies()
             return opened
+
+    def drop_cookies(self) -> None:
+        """Let a load balancer choose another node."""
+        self._cookies.clear()
+
+    def _check_cookies(self) -> None:
+        cookies = {cookie.key: cookie.value for cookie in self._cookies}
+        if len(self._cookies) > _MAX_COOKIES:
+            self.drop_cookies()
+        elif cookies:
+            self.redactor.set_cookies(cookies)
+
+    def describe_page(self, text: str, body: str) -> str:
+        """Return the text of a failure with the title of its web page, and the proxy that may have sent that."""
+        title = detail_of(self.redactor.detail(page_title(body)), _MAX_TITLE_CHARACTERS)
+        return (text if title in text else f"{text}: “{title}”") + through(self._reading_proxy())
+
+    def _reading_proxy(self) -> Proxy | None:
+        """Return the proxy of the environment if it can read the requests, and so respond to them."""
+        return None if self._address.is_encrypted or self._loopback_only is not None else proxy_of(self._address)
 
     def find_interception(self, response: aiohttp.ClientResponse, body: str) -> Failure | None:
         """Return the failure if a proxy or a web server has sent this response; otherwise None."""
@@ -116,13 +147,17 @@ class HttpClient:
             "" if address.is_encrypted else address.host,
             is_foreign=is_web_page(headers, body) or (has_own_login and not response.ok),
         )
+        if failure is None and address.is_encrypted and "certificate" in page_title(body).lower():
+            # nginx completes the handshake, and then refuses the request.
+            has_own = bool(self._tls.cert_file)
+            diagnosis = Diagnosis.CLIENT_CERTIFICATE_REJECTED if has_own else Diagnosis.CLIENT_CERTIFICATE_REQUIRED
+            failure = Failure(Cause.TLS, status_text(response.status), diagnosis=diagnosis)
         if failure is None:
             return None
-        # The proxy of the environment can only respond to what it can read.
-        proxy = None if address.is_encrypted or self._loopback_only is not None else proxy_of(address)
+        proxy = self._reading_proxy()
         if proxy is not None and response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
             return proxy.refusal(response.status)
-        return replace(failure, detail=self.redactor.detail(failure.detail + through(proxy)))
+        return replace(failure, detail=self.describe_page(self.redactor.detail(failure.detail), body))
 
     @asynccontextmanager
     async def _route(

@@ -1,5 +1,6 @@
-"""Recognizes the HTTP responses that a proxy or a web server sends instead of the server. They are never quoted."""
+"""Recognizes the responses that a proxy or a web server sends instead of the server. Only titles are quoted."""
 
+import html
 import re
 from collections.abc import Mapping
 from contextlib import suppress
@@ -11,6 +12,7 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import Failure, detail_of, status_text
 
 _MARKUP: Final = re.compile(r"\A[\s\ufeff]*<|<(html|body|h1)\b", re.IGNORECASE)
+_TITLE: Final = re.compile(r"<title[^<>]{0,100}>([^<]{1,1000})<", re.IGNORECASE)
 _HOST: Final = re.compile(r"[\w.:-]+", re.ASCII)
 
 
@@ -18,6 +20,12 @@ def is_web_page(headers: Mapping[str, str], body: str) -> bool:
     """Return whether a response is HTML, which neither a gateway's API nor etcd sends."""
     is_declared = "html" in headers.get("Content-Type", "").lower() and not body.lstrip().startswith("{")
     return is_declared or _MARKUP.search(body) is not None
+
+
+def page_title(body: str) -> str:
+    """Return the title of a web page, which is hostile and can contain secrets; "" if it has none."""
+    found = _TITLE.search(body)
+    return "" if found is None else html.unescape(found[1])
 
 
 def interception(status: int, location: str = "", host: str = "", *, is_foreign: bool) -> Failure | None:

@@ -3,7 +3,7 @@
 import html
 import json
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from os.path import commonprefix
 from typing import Final
 from urllib.parse import quote, quote_plus
@@ -28,6 +28,7 @@ _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
 """A matching prefix of this length is hidden, whatever follows it."""
 _MIN_TOKEN_CHARACTERS: Final = 16
+_KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
 _WORD_START: Final = re.compile(r"(?<![^\W_])|(?<=%\w\w)|(?<=\\\w)|(?<=\\u\w{4})")
 _STRING: Final = r'"(?:[^"\\]++|\\.)*+"'
@@ -47,6 +48,7 @@ class Redactor:
         """These secrets are always redacted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
         self._recent: dict[str, frozenset[str]] = {}
+        self._cookies = frozenset[str]()
         self._all = sorted(self._permanent, key=len, reverse=True)
 
     def remember(self, secret: str) -> None:
@@ -54,7 +56,19 @@ class Redactor:
         self._recent[secret] = self._recent.pop(secret, frozenset()) or _spellings(secret)
         if len(self._recent) > _MAX_REMEMBERED:
             del self._recent[next(iter(self._recent))]
-        self._all = sorted(self._permanent.union(*self._recent.values()), key=len, reverse=True)
+        self._collect()
+
+    def set_cookies(self, cookies: Mapping[str, str]) -> None:
+        """Redact these cookies, in place of the last ones.
+
+        The cookie of a load balancer can be the name of a node, so a value alone is hidden only if it looks like a key.
+        """
+        pairs = (f"{name}={value}" for name, value in cookies.items())
+        self._cookies = frozenset[str]().union(*map(_spellings, (*pairs, *filter(_KEY.search, cookies.values()))))
+        self._collect()
+
+    def _collect(self) -> None:
+        self._all = sorted(self._permanent.union(self._cookies, *self._recent.values()), key=len, reverse=True)
 
     def finds_secret(self, text: str) -> bool:
         """Return whether the text may contain a secret, or the beginning of one."""

@@ -1,11 +1,12 @@
 """The retry policy: which failures are retried, and how long to wait before the next attempt."""
 
 import random
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections import Counter
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
+from msgspec.structs import replace
+
+from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 
 FIRST_BACKOFF_S: Final = 1.0
@@ -13,14 +14,17 @@ FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 
 FIRST_RETRY_S: Final = 2.0
-"""Without a user, what was rejected is retried after this time, which doubles up to `MAX_BACKOFF_S`."""
+"""What was rejected is retried after this time, which doubles up to `MAX_BACKOFF_S`."""
 
 FIRST_LOGIN_RETRY_S: Final = 60.0
 
 MAX_LOGIN_RETRY_S: Final = 600.0
 """With the doubling, at most 4 refused logins fall into 10 minutes. By default, fail2ban bans after 5."""
 
-_NEEDS_USER: Final = frozenset(
+MAX_RETRY_AFTER_S: Final = 60.0
+"""A proxy can ask for a pause of hours with `Retry-After`, during maintenance that takes a minute."""
+
+_REJECTIONS: Final = frozenset(
     {
         Cause.BAD_CREDENTIALS,
         Cause.NOT_ADMIN,
@@ -38,15 +42,15 @@ _NEEDS_USER: Final = frozenset(
     }
 )
 
-_NEEDS_USER_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.INTERCEPTED})
+_REJECTIONS_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.INTERCEPTED})
 """At first the address is probably wrong. If it has worked before, the network or the gateway may recover.
 
 A TLS failure is always retried, since the certificates at either end can be renewed at any time.
 """
 
-_REFUSED_LOGINS: Final = frozenset(
-    {Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
-)
+_NO_LOGIN: Final = frozenset({Diagnosis.LOGIN_REQUIRED, Diagnosis.USER_REQUIRED})
+
+_REFUSED_SSH_LOGINS: Final = frozenset({Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO})
 """Each attempt can count towards the lock-out of an account, or the ban of this machine."""
 
 
@@ -82,90 +86,86 @@ class Backoff:
         self.retry_ns = from_ns + int(self._rng.uniform(min_s, max_s) * NS)
 
 
-@dataclass
-class _Pause:
-    """A wait that doubles with each attempt."""
+class Retries:
+    """Decides when the sessions of one cluster try again after a rejection, in window, commands and recorder alike.
 
-    since_ns: int
-    attempts: int = 0
+    Only a password that the server itself has refused, and a question that the user has declined, are never repeated.
+    Logins that may count towards a lock-out take turns, with long pauses, because the members of a cluster have the
+    same accounts or the same jump host. As soon as one of them works, the others follow.
 
-    def start_attempt(self, now_ns: int, first_s: float, max_s: float) -> bool:
-        """Return whether the wait is over. If so, the next one begins."""
-        if now_ns - self.since_ns < min(max_s, first_s * 2 ** min(self.attempts, 16)) * NS:
-            return False
-        self.since_ns, self.attempts = now_ns, self.attempts + 1
-        return True
+    Args:
+        has_user: Somebody sees the first attempt, so a login that has never worked waits for them.
 
-
-class UnattendedRetries:
-    """Decides when the sessions of one cluster retry what a user would have to fix, if there is no user.
-
-    Refused logins share one long wait, and take turns: the members of a cluster have the same accounts, or the same
-    jump host. As soon as one of these attempts works, the others follow. A question that a user has declined is not
-    asked again.
+    Attributes:
+        waiting: When each rejected session tries again, in nanoseconds; None if it waits for the user.
     """
 
-    def __init__(self) -> None:
-        self._waiting: dict[str, Cause] = {}
-        """The session that has waited longest is first."""
-        self._pauses: dict[str, _Pause] = {}
-        self._login_pause: _Pause | None = None
-        self._trying = ""
-        """The session that had the last turn, until it works."""
-        self._has_login_worked = False
+    def __init__(self, *, has_user: bool) -> None:
+        self.waiting: dict[str, int | None] = {}
+        self._is_proven = not has_user
+        self._attempts = Counter[str]()
+        self._logins: set[str] = set()
+        self._login_attempts = 0
 
-    @property
-    def waiting(self) -> Mapping[str, Cause]:
-        """The sessions that wait for a user, and why."""
-        return self._waiting
+    def on_change(self, session: str, change: ConnectionChange, now_ns: int) -> ConnectionChange:
+        """Apply a change of a session's connection, and return it as it is recorded and shown.
 
-    def on_change(self, session: str, change: ConnectionChange, now_ns: int) -> None:
-        """Apply a change of the connection of a session."""
+        A rejection that will be retried becomes a backoff, with the time of the next attempt.
+        """
+        is_open = change.phase in RECEIVING
+        self._is_proven = self._is_proven or is_open
         # A socket can stay open after the renewal of its token was refused.
-        is_waiting = change.phase is Phase.REJECTED or change.cause is Cause.BAD_CREDENTIALS
-        if is_waiting and change.phase is not Phase.BACKOFF and change.cause is not Cause.SSH_CANCELLED:
-            self._waiting[session] = change.cause
-            if change.cause in _REFUSED_LOGINS:
-                self._login_pause = self._login_pause or _Pause(now_ns)
-                self._login_pause.since_ns = now_ns
-            else:
-                self._pauses.setdefault(session, _Pause(now_ns)).since_ns = now_ns
-            return
-        self._waiting.pop(session, None)
-        if change.phase in {Phase.LIVE, Phase.POLLING, Phase.CLOSED}:
-            self._pauses.pop(session, None)
-            if session == self._trying:
-                self._trying, self._has_login_worked = "", change.phase is not Phase.CLOSED
-            if not self._trying and _REFUSED_LOGINS.isdisjoint(self._waiting.values()):
-                self._login_pause = None
+        if change.phase is Phase.REJECTED or (is_open and change.cause is Cause.BAD_CREDENTIALS):
+            self._attempts[session] += 1
+            self.waiting.pop(session, None)
+            self.waiting[session] = retry_ns = self._schedule(session, change, now_ns)
+            if retry_ns is not None and not is_open:
+                change = replace(change, phase=Phase.BACKOFF, retry_at_ns=retry_ns)
+        else:
+            self.waiting.pop(session, None)
+            if is_open or change.phase is Phase.CLOSED:
+                del self._attempts[session]
+            if is_open and session in self._logins:
+                self.waiting |= {other: now_ns for other in self._logins if self.waiting.get(other)}
+                self._logins, self._login_attempts = set(), 0
+        return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
-    def take_due(self, now_ns: int) -> dict[str, Cause]:
-        """Return the sessions that must retry now, with their causes."""
-        refused = [session for session, cause in self._waiting.items() if cause in _REFUSED_LOGINS]
-        due = [
-            session
-            for session in self._waiting
-            if session not in refused and self._pauses[session].start_attempt(now_ns, FIRST_RETRY_S, MAX_BACKOFF_S)
-        ]
-        if self._has_login_worked:
-            self._has_login_worked = False
-            due += refused
-        elif (
-            refused
-            and self._login_pause is not None
-            and self._login_pause.start_attempt(now_ns, FIRST_LOGIN_RETRY_S, MAX_LOGIN_RETRY_S)
-        ):
-            self._trying = refused[0]
-            self._waiting[self._trying] = self._waiting.pop(self._trying)
-            due.append(self._trying)
-        return {session: self._waiting[session] for session in due}
+    def take_due(self, now_ns: int) -> list[str]:
+        """Return the sessions that must try again now."""
+        due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
+        for session in due:
+            # In case it fails in the same way, and so announces no change.
+            self.waiting[session] = now_ns + int(MAX_LOGIN_RETRY_S * NS)
+        return due
+
+    def _schedule(self, session: str, change: ConnectionChange, now_ns: int) -> int | None:
+        cause, diagnosis = change.cause, change.diagnosis
+        may_lock = cause in _REFUSED_SSH_LOGINS or diagnosis is Diagnosis.LOGIN_INTERCEPTED
+        is_setup = may_lock or cause is Cause.PLAIN_TEXT or diagnosis in _NO_LOGIN
+        if is_final(cause, diagnosis) or (is_setup and not self._is_proven):
+            return None
+        if not may_lock:
+            return now_ns + _doubled_ns(FIRST_RETRY_S, self._attempts[session], MAX_BACKOFF_S)
+        self._logins.add(session)
+        self._login_attempts += 1
+        last_ns = max(now_ns, *(self.waiting.get(other) or 0 for other in self._logins))
+        return last_ns + _doubled_ns(FIRST_LOGIN_RETRY_S, self._login_attempts, MAX_LOGIN_RETRY_S)
+
+
+def _doubled_ns(first_s: float, attempt: int, max_s: float) -> int:
+    return int(min(max_s, first_s * 2 ** min(attempt - 1, 16)) * NS)
+
+
+def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
+    """Return whether the server itself has refused the password, or the user has declined to log in."""
+    return cause is Cause.SSH_CANCELLED or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether a retry is useless until the user has changed something."""
-    return cause in _NEEDS_USER or (cause in _NEEDS_USER_AT_FIRST and not has_worked)
+    """Return whether somebody probably has to change something. The session then stops, and `Retries` restarts it."""
+    return cause in _REJECTIONS or (cause in _REJECTIONS_AT_FIRST and not has_worked)
 
 
 def is_rejection(cause: Cause) -> bool:
     """Return whether the server answered a login or refresh without a token. Another way to log in may work."""
-    return cause in {*_NEEDS_USER, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}
+    return cause in {*_REJECTIONS, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}

@@ -163,8 +163,10 @@ class EtcdClient:
     def _failure(self, error: GRPCError) -> Failure:
         text = error.message or error.status.name
         detail = self._redactor.detail(text)
-        if _NEEDS_LOGIN.search(text) or _WRONG_PASSWORD in text:
+        if _WRONG_PASSWORD in text:
             return Failure(Cause.BAD_CREDENTIALS, detail)
+        if _NEEDS_LOGIN.search(text):
+            return Failure(Cause.BAD_CREDENTIALS, detail, diagnosis=Diagnosis.USER_REQUIRED)
         if _NO_ROLE in text:
             return Failure(Cause.NOT_ADMIN, detail)
         if error.status is Status.UNIMPLEMENTED or "content-type" in text:

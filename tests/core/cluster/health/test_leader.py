@@ -94,10 +94,10 @@ def test_leader_of_half_of_the_members_cannot_write() -> None:
     driver = FoldDriver(*four)
     for term in range(2, 8):
         driver.wait(STATUS_PERIOD_S)
-        driver.real_status("node1", "Leader", commit=100, members=four)
-        driver.real_status("node2", commit=100, members=four)
+        driver.status("node1", "Leader", members=four)
+        driver.status("node2", members=four)
         for node, other in (("node3", "node4"), ("node4", "node3")):
-            driver.real_status(node, "Candidate", term, commit=100, members=four)
+            driver.status(node, "Candidate", term, members=four)
             driver.frame(node, "latency", latency(peer(other) | {"last_contact_unix": driver.now_ns // NS}))
         seen = {"node2": driver.now_ns // NS, "node3": since_s, "node4": since_s}
         driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))

@@ -242,11 +242,12 @@ def test_gap_after_a_timeout_begins_with_the_last_message() -> None:
     assert driver.state.gaps[-1].since_ns == last_ns
 
 
-def test_first_connection_is_not_a_gap() -> None:
-    driver = FoldDriver()
+def test_first_connection_is_a_gap_only_if_it_fails() -> None:
+    driver = FoldDriver("node2")
     driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    driver.wait(3)
     driver.live("node1")
-    assert driver.state.gaps == ()
+    assert [(gap.observer, gap.until_ns) for gap in driver.state.gaps] == [("node1", driver.now_ns)]
 
 
 def test_connection_state_keeps_its_login_path() -> None:
@@ -297,7 +298,7 @@ def test_connection_events_only_for_changes() -> None:
     driver = FoldDriver()
     assert types(driver.phase("node1", Phase.CONNECTING)) == ["connection"]
     assert driver.phase("node1", Phase.CONNECTING) == ()
-    assert types(driver.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection"]
+    assert types(driver.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection_failed"]
     assert types(driver.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)) == ["connection_rejected"]
 
 

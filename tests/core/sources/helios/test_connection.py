@@ -143,7 +143,7 @@ def test_rejection_counts_as_a_failed_attempt() -> None:
 
 
 @pytest.mark.parametrize(("lived_s", "attempt"), [(STABLE_S - 1, 4), (STABLE_S, 1)])
-def test_attempts_restart_only_after_a_stable_connection(lived_s: float, attempt: int) -> None:
+def test_attempts_after_a_costly_failure_restart_only_after_a_stable_connection(lived_s: float, attempt: int) -> None:
     driver = connecting(token="given")
     for _ in range(3):
         driver.lose(Cause.REFUSED)
@@ -151,7 +151,7 @@ def test_attempts_restart_only_after_a_stable_connection(lived_s: float, attempt
     driver.open()
     assert driver.last.attempt == 0
     driver.live_for(lived_s)
-    driver.lose()
+    driver.lose(Cause.MESSAGE_TOO_BIG)
     assert driver.last.attempt == attempt
 
 

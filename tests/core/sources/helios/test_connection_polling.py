@@ -393,12 +393,12 @@ def test_three_failed_polls_in_a_row_lose_the_connection(status: int | None, fai
 
 def test_failed_polls_are_reset_when_polling_starts_again() -> None:
     driver = polling()
-    for spell in range(3):
+    for _spell in range(3):
         for _ in range(MAX_FAILED_POLLS):
             assert driver.connection.phase is Phase.POLLING
             driver.poll_status(500, BROKEN)
         assert driver.last.phase is Phase.BACKOFF
-        assert driver.last.attempt == spell + 1
+        assert driver.last.attempt == 1
         driver.wake()
         driver.block()
 

@@ -85,7 +85,7 @@ def test_suspension_is_retried_soon_and_is_not_a_failed_attempt() -> None:
             driver.wake()
         driver.open()
         driver.give(Wake(), after_s=SUSPENDED_S)
-        assert driver.last.attempt == 6
+        assert driver.last.attempt == 0
         assert driver.last.retry_at_ns is not None
         assert FIRST_BACKOFF_S <= (driver.last.retry_at_ns - driver.now_ns) / NS <= 2
 

@@ -11,7 +11,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError, Failure, explain
-from helios_desktop.core.sources.net.retry import needs_user
 from tests.core.sources.helios.small_gateway import (
     PONG,
     STATUS,
@@ -180,13 +179,12 @@ async def test_session_renews_its_token_before_a_reconnect(has_refresh: bool, re
 
 
 @pytest.mark.parametrize("status", [401, 403])
-async def test_login_that_a_web_page_refuses_is_not_retried_and_blames_the_proxy(status: int) -> None:
+async def test_login_that_a_web_page_refuses_is_sent_once_and_blames_the_proxy(status: int) -> None:
     gateway = SmallGateway()
     gateway.login_answers.append((status, "<html>Sign in</html>"))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert gateway.calls == ["POST /api/v1/auth/login"]
-    assert needs_user(change.cause, has_worked=True)
+    assert [call for call in gateway.calls if "POST" in call] == ["POST /api/v1/auth/login"]
     message = explain(change.cause, change.detail, diagnosis=change.diagnosis)
     assert "proxy" in message.next_step
     assert "password" not in str(message)

@@ -46,7 +46,7 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
             with pytest.raises(CallError) as raised:
                 await request
             failures.append(raised.value.failure)
-    assert (failures[1].cause is Cause.BAD_CREDENTIALS) == (status in {401, 403})  # the login is not retried
+    assert failures[1].cause is not Cause.BAD_CREDENTIALS  # the proxy refuses requests without a password too
     for failure in failures:
         assert expected in str(failure.message())
         assert "hidden" not in f"{failure.message()} {response.text}"

@@ -1,18 +1,18 @@
-"""When sessions retry what they were rejected for, if there is no user."""
+"""When sessions retry what they were rejected for."""
 
 import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.retry import UnattendedRetries, needs_user
+from helios_desktop.core.sources.net.retry import Retries, needs_user
 
-LOGINS = {Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
+LOGINS = {Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
 REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
 
 
 def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
     """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
-    retries, attempts = UnattendedRetries(), []
+    retries, attempts = Retries(has_user=False), []
     rejected = ConnectionChange(Phase.REJECTED, cause)
     for name in "abc":
         retries.on_change(name, rejected, 0)
@@ -25,7 +25,7 @@ def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[
     return attempts
 
 
-@pytest.mark.parametrize("cause", sorted(REJECTIONS - LOGINS - {Cause.SSH_CANCELLED}))
+@pytest.mark.parametrize("cause", sorted(REJECTIONS - LOGINS - {Cause.SSH_CANCELLED, Cause.BAD_CREDENTIALS}))
 def test_each_member_retries_a_rejection_within_30_s(cause: Cause) -> None:
     assert [at_s for at_s, name in attempts_of(cause, 100) if name == "b"] == [2, 6, 14, 30, 60, 90]
 
@@ -39,5 +39,13 @@ def test_other_members_follow_a_login_that_works() -> None:
     assert attempts_of(Cause.SSH_DENIED, 2_000, fixed_s=100) == [(60, "a"), (180, "b"), (181, "c"), (181, "a")]
 
 
-def test_declined_question_is_not_asked_again() -> None:
-    assert not attempts_of(Cause.SSH_CANCELLED, 2_000)
+@pytest.mark.parametrize("cause", [Cause.SSH_CANCELLED, Cause.BAD_CREDENTIALS])
+def test_declined_question_and_refused_password_are_not_repeated(cause: Cause) -> None:
+    assert not attempts_of(cause, 2_000)
+
+
+def test_ssh_login_that_has_never_worked_waits_for_the_user() -> None:
+    retries, denied = Retries(has_user=True), ConnectionChange(Phase.REJECTED, Cause.SSH_DENIED)
+    assert retries.on_change("a", denied, 0).phase is Phase.REJECTED
+    retries.on_change("a", ConnectionChange(Phase.LIVE), 0)
+    assert retries.on_change("a", denied, 0).retry_at_ns == 60 * NS

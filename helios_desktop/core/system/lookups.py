@@ -1,0 +1,49 @@
+"""Keeps a name server that does not respond from delaying other lookups, or the end of the process."""
+
+import asyncio
+import socket
+import threading
+from concurrent.futures import Future
+from typing import Any
+
+
+def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
+    """Let the loop, and so aiohttp, look up host names in threads that nothing waits for."""
+    loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
+
+
+class _Lookups:
+    """Looks up each name in a thread of its own, and only once at a time.
+
+    A lookup cannot be cancelled, and takes many seconds if a name server does not respond. uvloop runs only two at a
+    time, so the members of one cluster would block all others.
+    """
+
+    def __init__(self) -> None:
+        self._running: dict[tuple[Any, ...], Future[Any]] = {}
+
+    async def getaddrinfo(
+        self,
+        host: bytes | str | None,
+        port: bytes | str | int | None,
+        *,
+        family: int = 0,
+        type: int = 0,  # noqa: A002 - asyncio's name
+        proto: int = 0,
+        flags: int = 0,
+    ) -> Any:
+        query = host, port, family, type, proto, flags
+        result = self._running.get(query)
+        if result is None:
+            result = self._running[query] = Future()
+            result.set_running_or_notify_cancel()  # so that one caller's timeout does not cancel it for the others
+            threading.Thread(target=self._look_up, args=(query, result), name="lookup", daemon=True).start()
+        return await asyncio.wrap_future(result)
+
+    def _look_up(self, query: tuple[Any, ...], result: Future[Any]) -> None:
+        try:
+            result.set_result(socket.getaddrinfo(*query))
+        except Exception as error:  # noqa: BLE001 - the callers raise it
+            result.set_exception(error)
+        finally:
+            del self._running[query]

@@ -1,0 +1,106 @@
+"""Whatever has answered in its place, a gateway that is back is watched again within the longest pause."""
+
+from collections import deque
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.helios.connection import SOCKET_RETRY_S
+from helios_desktop.core.sources.helios.connection_io import (
+    CloseSocket,
+    Connect,
+    Effect,
+    FirstFrame,
+    Input,
+    LogIn,
+    LoginFailed,
+    OpenSocket,
+    ReadEnded,
+    Refresh,
+    SocketClosed,
+    SocketOpened,
+    StartRead,
+    TokenReceived,
+    Wake,
+)
+from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.net.failures import Failure
+from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, Retries
+from tests.core.sources.helios.connection_driver import live
+
+CAUSES = [cause for cause in Cause if cause not in (Cause.NONE, Cause.ASKED, Cause.SUDO) and "ssh" not in cause]
+LOGIN_PAGE = Failure(Cause.BAD_CREDENTIALS, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
+FAILURES = st.builds(Failure, st.sampled_from(CAUSES), retry_after_s=st.sampled_from([0, 0, 86_400])) | st.just(
+    LOGIN_PAGE
+)
+
+
+class Network:
+    """Answers the requests of a connection that has worked: first as planned, and then as a working gateway."""
+
+    def __init__(self, answers: list[Failure | None], token: str) -> None:
+        self.driver, self.answers = live(token=token), deque(answers)
+        self.refused_passwords = 0
+        self._retries = Retries(has_user=True)
+
+    def pass_second(self) -> None:
+        """Break an open socket if a failure is next, and let the timers run."""
+        driver, connection = self.driver, self.driver.connection
+        driver.now_ns += NS
+        if connection.accept_frame(connection.epoch, driver.now_ns) and (failure := self._next()):
+            self._give(SocketClosed(connection.epoch, failure))
+        self._give(Connect() if self._retries.take_due(driver.now_ns) else Wake())
+
+    def _next(self) -> Failure | None:
+        return self.answers.popleft() if self.answers else None
+
+    def _give(self, happened: Input) -> None:
+        effects = self.driver.give(happened)
+        while self.driver.changes:
+            self._retries.on_change("gateway", self.driver.changes.pop(0), self.driver.now_ns)
+        for effect in effects:
+            for answer in self._answer(effect):
+                self._give(answer)
+
+    def _answer(self, effect: Effect) -> list[Input]:
+        match effect:
+            case LogIn(number) | Refresh(number):
+                if (failure := self._next()) is None:
+                    return [TokenReceived(number, LoginAnswer("token"))]
+                is_refusal = failure.cause is Cause.BAD_CREDENTIALS and not failure.diagnosis
+                self.refused_passwords += is_refusal and isinstance(effect, LogIn)
+                return [LoginFailed(number, failure)]
+            case OpenSocket(epoch):
+                failure = self._next()
+                return [SocketClosed(epoch, failure)] if failure else [SocketOpened(epoch), FirstFrame(epoch)]
+            case StartRead(number):
+                failure = self._next()
+                return [ReadEnded(number, None if failure else 200, failure)]
+            case CloseSocket(epoch):
+                return [SocketClosed(epoch, Failure(Cause.NONE))]
+        return []
+
+
+@given(st.lists(st.none() | FAILURES, max_size=12), st.sampled_from(["", "given"]))
+def test_gateway_that_is_back_is_watched_again(answers: list[Failure | None], token: str) -> None:
+    network, failures = Network(answers, token), list(filter(None, answers))
+    pause_s = max(SOCKET_RETRY_S, MAX_BACKOFF_S + MAX_RETRY_AFTER_S)
+    if LOGIN_PAGE in failures or any(failure.cause is Cause.TOO_MANY_LOGINS for failure in failures):
+        pause_s += MAX_LOGIN_RETRY_S
+    waited_s = 0
+    while not network.refused_passwords and (network.answers or network.driver.connection.phase is not Phase.LIVE):
+        left = len(network.answers)
+        network.pass_second()
+        waited_s = waited_s + 1 if left == len(network.answers) else 0
+        assert waited_s <= pause_s + 1
+
+
+def test_short_connections_are_followed_by_short_pauses() -> None:
+    driver = live(token="given")
+    for _connection in range(10):
+        driver.lose()
+        assert NS <= (driver.last.retry_at_ns or 0) - driver.now_ns <= 2 * NS
+        driver.wake()
+        driver.open()
