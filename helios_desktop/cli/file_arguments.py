@@ -1,6 +1,7 @@
 """Files as arguments: a recording, or logs. Commands get logs as a temporary recording, and need not know of them."""
 
 import inspect
+import os
 import sys
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -14,7 +15,8 @@ from typing import Any, Final
 import click
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.options import FILE, Callback
+from helios_desktop.cli.history import history_of
+from helios_desktop.cli.options import Callback
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file
 from helios_desktop.core.journal.files import RecordingError, opened
@@ -25,6 +27,7 @@ from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.version import program_version
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
+_HISTORY_HELP: Final = "what the window has recorded of a cluster, given its name or an address"
 given_logs: Final[ContextVar[Sequence[Path]]] = ContextVar("given_logs", default=())
 """The logs that the recording of this command was made from, if any."""
 reanalyze_option: Final = click.option(
@@ -49,15 +52,20 @@ def recording_argument(callback: Callback) -> Callback:
     """Add a recording or logs to a command that is a coroutine function, and pass a recording as `recording`."""
 
     @wraps(callback)
-    async def with_recording(files: Sequence[Path], **values: Any) -> Any:
-        recording, logs = sort_files(files)
+    async def with_recording(files: Sequence[str], **values: Any) -> Any:
+        history = None if files[1:] or os.path.exists(files[0]) else history_of(files[0])  # noqa: PTH110, ASYNC240 - never raises
+        recording, logs = sort_files(files if history is None else [history])
         if recording is not None:
             return await callback(recording=recording, **values)
         async with recording_of_logs(logs, values) as made:
             return await callback(recording=made, **values)
 
-    with_recording.__doc__ = f"{inspect.getdoc(callback) or ''}\n\nInstead of a recording, it also reads {LOGS_HELP}"
-    return click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)(with_recording)
+    with_recording.__doc__ = (
+        f"{inspect.getdoc(callback) or ''}\n\nInstead of a recording, it also reads {_HISTORY_HELP}, or {LOGS_HELP}"
+    )
+    return click.argument(
+        "files", metavar="RECORDING | CLUSTER | LOG...", nargs=-1, required=True, type=click.Path(readable=False)
+    )(with_recording)
 
 
 @asynccontextmanager

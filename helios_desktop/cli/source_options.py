@@ -5,6 +5,7 @@ import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
+from datetime import tzinfo
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any, Final
@@ -14,10 +15,11 @@ import click
 from click.shell_completion import CompletionItem
 
 from helios_desktop.cli.file_arguments import LOGS_HELP, recording_of_logs, sort_files
+from helios_desktop.cli.history import history_for_range
 from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
-from helios_desktop.cli.time_options import TimeRange
+from helios_desktop.cli.time_options import TimeRange, past_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.connection_options import connection_options, endpoint_addresses
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
@@ -62,6 +64,20 @@ class GivenSource:
     def is_given(self) -> bool:
         """Whether there are files or a cluster. A link does not count: the user decides what to do with it."""
         return self.recording is not None or bool(self.logs) or self.cluster.is_given
+
+    def with_history(
+        self, bounds: TimeRange, for_s: float | None, zone: tzinfo | None = None
+    ) -> "tuple[GivenSource, TimeRange]":
+        """Replace a cluster with its history, unless `--for` asks for the future. Raises like `history_for_range`.
+
+        Returns:
+            The source and its range. In a history, a time like `12h` counts from now, and not from its end.
+        """
+        path = history_for_range(self.cluster.name, bounds, zone) if self.cluster.name and for_s is None else None
+        if path is None:
+            return self, bounds
+        times = (at if at is None or isinstance(at, int) else past_ns(at, zone) for at in (bounds.since, bounds.until))
+        return GivenSource(recording=path), TimeRange(*times)
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
         """Raise `click.UsageError` for `--until` with a live cluster, or `--for` with a recording."""

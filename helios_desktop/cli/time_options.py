@@ -104,8 +104,11 @@ since_until: Final = combined(
             metavar="T",
             type=instant,
             help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
-            "before the end like 30m. With a live etcd, over SSH or on a member, its logs since then are read first.",
+            "before the end like 30m. Of a cluster, what the window has recorded is read; of etcd over SSH or on a "
+            "member, its logs.",
         ),
-        click.option("--until", metavar="T", type=instant, help="End in a recording, written like --since."),
+        click.option(
+            "--until", metavar="T", type=instant, help="End in a recording or a history, written like --since."
+        ),
     ]
 )

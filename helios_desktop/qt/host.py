@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Protocol
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.live_settings import LiveSettings
@@ -28,8 +28,9 @@ class AppInterface(Protocol):
     def settings(self) -> LiveSettings:
         """The user's settings."""
 
-    def journal_of(self, saved_cluster: SavedCluster) -> Path:
-        """Return the path of the journal of a saved cluster. The file may not exist yet."""
+    @property
+    def journals(self) -> Path:
+        """The folder of the journals. It may not exist yet."""
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:

@@ -22,7 +22,7 @@ PAGE: Final = """\
 ![The worst figure of each benchmark, in per cent of its target](../pictures/performance-targets.svg)
 
 `make bench` measures these figures, and `make bench ARGS='start idle'` only the named benchmarks.
-With `--save` among the `ARGS`, it updates this page. `memory-growth`, `open-week` and `browse-week` take long,
+With `--save` among the `ARGS`, it updates this page. `memory-growth`, `open-week` and `bad-week` take long,
 and run only if they are named.
 
 ## Comparisons
@@ -84,9 +84,9 @@ METHODS: Final = {
         "A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual "
         "hours. The peer is the same with 10 metrics."
     ),
-    "browse-week": (
-        "The recording of `open-week` is open. Chips are clicked, words are typed into the filter, and single hours "
-        "are shown."
+    "bad-week": (
+        "A live window whose journal has a week of three Helios nodes, with an error every second for eight hours, and "
+        "an election every 20 s for another eight. Times are processor time until the program is idle again."
     ),
 }
 

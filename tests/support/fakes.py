@@ -186,17 +186,13 @@ class FakeHost:
         self.saved_clusters = SavedClusters(folder)
         self.secrets = Secrets(lambda: None)
         self.settings = LiveSettings(SettingsFile(folder))
-        self._journals = folder / "journals"
+        self.journals = folder / "journals"
         self.demos = 0
         self.configs: list[ClusterConfig] = []
         self.recordings: list[Path] = []
         self.error: str | None = None
         self.opened: tuple[OpenCluster, ...] = ()
         self.asked: list[tuple[str, OpenCluster | SavedCluster | None]] = []
-
-    def journal_of(self, saved_cluster: SavedCluster) -> Path:
-        """Return a file of the test."""
-        return self._journals / f"{saved_cluster.id}.journal"
 
     async def start_demo(self) -> None:
         """Count it."""

@@ -122,9 +122,13 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
 async def command(
     *, source: GivenSource, file_format: str | None, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
-    """Export the timeline of a recording or a cluster to a file."""
+    """Export the timeline of a recording or a cluster to a file.
+
+    Of a cluster, it exports what the window has recorded; with --for, what happens from now on.
+    """
     values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
-    options = ExportOptions(bounds=TimeRange(since, until), **values)
+    source, bounds = source.with_history(TimeRange(since, until), values["for_s"], values["zone"])
+    options = ExportOptions(bounds=bounds, **values)
     chosen = FORMATS[file_format] if file_format else format_of(options.path, Format.EVENTS)
     async with open_source(source, options) as opened:
         return await export(opened, options, chosen, now_ns=make_clock(), err=sys.stderr)
@@ -136,7 +140,7 @@ def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncCon
     if source.recording is not None:
         return nullcontext(source.recording)
     if options.for_s is None and options.bounds.since is None:
-        raise click.UsageError("--for is required with a live cluster, for example --for 60.")
+        raise click.UsageError("--for is required with a live cluster that has no history, for example --for 60.")
     return open_cluster(source, since=options.bounds.since, zone=options.zone)
 
 

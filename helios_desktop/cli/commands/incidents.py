@@ -73,7 +73,10 @@ async def command(
     Each has one line. If its faults followed each other, each later one has a line that begins with "then".
     A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
     """
-    options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
+    bounds = TimeRange(since, until)
+    if not bounds.is_open:
+        source, bounds = source.with_history(bounds, for_s)
+    options = IncidentsOptions(as_json, for_s, bounds)
     source.check_times(options.bounds, for_s)
     source.check_reanalyze(reanalyzes=reanalyzes)
     out, err, colour = sys.stdout, sys.stderr, has_colours()

@@ -27,7 +27,8 @@ async def command(
     *, source: GivenSource, since: Instant | None, until: Instant | None, reanalyzes: bool, **values: Any
 ) -> int:
     """Save an incident report of a recording or a cluster as HTML."""
-    options = ExportOptions(bounds=TimeRange(since, until), **values)
+    source, bounds = source.with_history(TimeRange(since, until), values["for_s"], values["zone"])
+    options = ExportOptions(bounds=bounds, **values)
     source.check_reanalyze(reanalyzes=reanalyzes)
     async with open_source(source, options) as opened:
         if not isinstance(opened, Path):

@@ -139,6 +139,7 @@ def restore(stored: bytes) -> ClusterState:
         _upgrade_from_0_2_0(decoded)
         if isinstance(decoded, dict):
             decoded.setdefault("resolved_ns", 0)  # it is new in 0.4.0
+            decoded.setdefault("last_seen", None)  # and this one after it
         read = _decoder.decode(_encode(decoded))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
         observers = {name: _with_new_topics(_restore_memory(observer)) for name, observer in read.observers.items()}

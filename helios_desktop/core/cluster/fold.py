@@ -8,6 +8,7 @@ Whatever its source, an observation passes these stages, in this order:
 4. infer events from what changed in the report       `ingest/inferred_events.py`
 5. deduplicate events that were reported twice        `ingest/duplicates.py`
 6. update the one view of the cluster                 `view.py`
+7. find what has changed since the last run           `continuation.py`
 
 The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
 observation raises an exception. A part of the state that did not change stays the same object.
@@ -19,6 +20,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster.continuation import compare_with_last_run
 from helios_desktop.core.cluster.health.lateness import has_slept, track_lateness
 from helios_desktop.core.cluster.health.members import after_peer_change
 from helios_desktop.core.cluster.ingest import inferred_events
@@ -93,7 +95,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     if is_tick:
         state, missed = _fold_missed_tick(state, last_ns, observation)
         state, found = _fold_tick(state, observation)
-        return state, missed + found
+        return compare_with_last_run(state, missed + found, observation)
     try:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
@@ -109,7 +111,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     state, gap_events = _find_gaps(update)
     inferred = _infer_events(update)
     received, completed, missing = _deduplicate(update)
-    state, view_events = _update_view(state, update)
+    state, view_events = compare_with_last_run(*_update_view(state, update), observation)
 
     events = [*received, *gap_events, *inferred, *completed, *view_events]
     return _remember(state, _timed(state, events), before.name, missing)

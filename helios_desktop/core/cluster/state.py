@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.formatting import age_text, count_text
@@ -23,6 +23,7 @@ from helios_desktop.core.model.observation import (
     STATUS_PERIOD_NS,
     Cause,
     Diagnosis,
+    Int64,
     Observation,
     Phase,
 )
@@ -376,6 +377,26 @@ class MemberChange(Struct, frozen=True, gc=False):
     at_ns: int
 
 
+class LastSeen(Struct, frozen=True, gc=False):
+    """What an earlier run saw last. See `continuation.py`.
+
+    Attributes:
+        at_ns: When its last report arrived.
+        members: Their names; empty if they are unknown.
+        leader: The last known leader.
+        term: The term of that leader.
+        commit_index: The highest one that was reported.
+        started_ns: When the process of each member had started.
+    """
+
+    at_ns: Int64
+    members: tuple[str, ...] = ()
+    leader: str | None = None
+    term: int | None = None
+    commit_index: int = 0
+    started_ns: Mapping[str, Int64] = field(default_factory=dict)
+
+
 class ClusterState(Struct, frozen=True, gc=False):
     """The whole state of a cluster.
 
@@ -396,6 +417,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
     late_ns:          when a tick was last late; last_sleep: the last time without ticks. See `lateness.py`
     logged_until_ns:  the time before this is known only from logs; None if the monitor did not begin with them
+    last_seen:        the facts of the run before this one that were not compared with a report yet
     """
 
     now_ns: int = 0
@@ -421,6 +443,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     logged_until_ns: int | None = None
     late_ns: int = 0
     last_sleep: BlindSpan | None = None
+    last_seen: LastSeen | None = None
 
     @property
     def server(self) -> str:

@@ -43,11 +43,12 @@ class ClusterConfig:
     login_path:          tried first; "" for the usual order
     last_username:       offered when the user signs in, if `credentials` have none
     saved_id:            the ID of the saved cluster, "" for none
+    earlier_places:      where its history has seen the cluster, each like `Address.place`
     metrics_port:        where the members have their metrics, 0 to try the usual ports
     jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
     ask:                 asks the user for what SSH needs; None if there is no user
     past:                what a monitor begins with
-    remarks:             sentences about the logs of that past: what was read, and what is missing
+    remarks:             sentences for the user about that past, or about the history that is continued
     is_unattended:       no user sees the start, so a monitor also retries a login that has never worked
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
@@ -69,6 +70,7 @@ class ClusterConfig:
     login_path: str = ""
     last_username: str = field(default="", compare=False)
     saved_id: str = ""
+    earlier_places: frozenset[str] = field(default=frozenset(), compare=False)
     metrics_port: int = 0
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)

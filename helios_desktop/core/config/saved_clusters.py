@@ -10,6 +10,7 @@ docs/reference/saved-clusters.md lists all keys. No secret is in this file: see 
 
 import asyncio
 import re
+import secrets
 import unicodedata
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -141,15 +142,10 @@ class SavedClusters:
         return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
     def new_id(self, name: str) -> str:
-        """Return an unused id for a new saved cluster, made from its name."""
-        taken = {saved_cluster.id for saved_cluster in self.list()}
+        """Return an id for a new saved cluster. Its random end keeps it from inheriting a deleted one's history."""
         ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
         slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
-        number, new = 1, slug
-        while new in taken:
-            number += 1
-            new = f"{slug}-{number}"
-        return new
+        return f"{slug}-{secrets.token_hex(3)}"
 
     def save(self, saved_cluster: SavedCluster) -> None:
         """Add a saved cluster, or replace the one with the same id. Its name must be unique."""

@@ -2,6 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -106,3 +107,22 @@ def _confirmed(part: Part, node: str, leads: Sequence[LeadershipInterval]) -> It
                 part = part._replace(since_ns=until_ns)
     if part.until_ns > part.since_ns:
         yield part
+
+
+class Elections(NamedTuple):
+    """Elections that followed each other closely: the times of the first and the last one, and how many there were."""
+
+    since_ns: int
+    until_ns: int
+    number: int
+
+
+def crowded_elections(leads: Sequence[LeadershipInterval], within_ns: float) -> list[Elections]:
+    """Return the groups of three or more changes of leader or term, each at most `within_ns` after the one before."""
+    groups: list[list[int]] = []
+    for before, lead in pairwise(lead for lead in leads if lead.leader is not None):
+        if (before.leader, before.term) != (lead.leader, lead.term):
+            if not groups or lead.since_ns - groups[-1][-1] > within_ns:
+                groups.append([])
+            groups[-1].append(lead.since_ns)
+    return [Elections(group[0], group[-1], len(group)) for group in groups if len(group) > 2]

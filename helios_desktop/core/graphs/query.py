@@ -1,6 +1,7 @@
 """The one query for the samples of a time range: from a recording, and from the memory of a monitor or a replay."""
 
 import math
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -25,7 +26,7 @@ from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow, SampleRow
-from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.journal.search import latest_incidents
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
@@ -135,8 +136,8 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
     for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
         room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
-        within = replace(_INCIDENTS, since_ns=first_ns, until_ns=end_ns)
-        events = ((number, reader.event(number)) for number in reversed(latest_events(reader, within, _MAX_INCIDENTS)))
+        found = latest_incidents(reader, "at_ns >= ? AND at_ns < ?", first_ns, end_ns)
+        events = deque(((first, event) for first, _last, event in found), _MAX_INCIDENTS)
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
         periods.insert(0, Period(first_ns, end_ns, with_roles, series, _incidents_of(events), is_reduced))
     return periods

@@ -1,6 +1,6 @@
 """Computations on the samples of a graph, without Qt: joining, downsampling, and finding gaps."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -221,3 +221,15 @@ def times_without_data(
     at = np.flatnonzero(np.diff(edges) > min_gap_s)
     found = zip(edges[at].tolist(), edges[at + 1].tolist(), strict=True)
     return [(max(start_s, first), min(end_s, last)) for first, last in found if last > start_s and first < end_s]
+
+
+def merged_spans(spans: Iterable[Span], min_length: float) -> list[Span]:
+    """Return the spans in order. Those that overlap, once each is at least `min_length` long, become one."""
+    merged: list[Span] = []
+    for since, until in sorted(span for span in spans if span[0] <= span[1]):
+        end = max(until, since + min_length)
+        if merged and since <= merged[-1][1]:
+            merged[-1] = merged[-1][0], max(merged[-1][1], end)
+        else:
+            merged.append((since, end))
+    return merged

@@ -28,19 +28,24 @@ class Span(NamedTuple):
         return max(0, self.end_ns - self.begin_ns)
 
 
-def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
-    """Return how many of the first spans are older than `age_s`. `spans` are in the order of their recording.
-
-    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an
-    hour of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
-    """
-    # What the time is at least, according to the system's clock and to each span of the last recorded hour.
+def estimate_now(spans: Sequence[Span], now_ns: int) -> list[int]:
+    """Return what the time is at least, according to the system's clock and to each span of the last recorded hour."""
     estimates, recorded_ns = [now_ns], 0
     for span in reversed(spans):
         estimates.append(span.end_ns + recorded_ns)
         recorded_ns += span.length_ns
         if recorded_ns >= CONFIRMATION_NS:
             break
+    return estimates
+
+
+def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
+    """Return how many of the first spans are older than `age_s`. `spans` are in the order of their recording.
+
+    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an
+    hour of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
+    """
+    estimates = estimate_now(spans, now_ns)
     limit_ns, future_ns = min(estimates) - age_s * NS, max(estimates)
     count, in_future_ns, later_ns = 0, 0, sum(span.length_ns for span in spans)
     for number, span in enumerate(spans, 1):

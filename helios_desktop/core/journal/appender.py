@@ -7,7 +7,7 @@ import asyncio
 import logging
 import sqlite3
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from contextvars import Context
 from pathlib import Path
@@ -19,7 +19,7 @@ from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
 from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable
 from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
-from helios_desktop.core.journal.writer import Checkpoint, NewRun
+from helios_desktop.core.journal.writer import Checkpoint, Describe, NewRun
 from helios_desktop.core.journal.writer_thread import (
     BATCH_INTERVAL_S,
     MAX_BYTES,
@@ -131,13 +131,17 @@ class JournalAppender:
         self._since_checkpoint = self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 
+    def describe(self, about: Mapping[str, str]) -> None:
+        """Save facts about the cluster, like `RunInfo.about`. They replace those with the same keys."""
+        self._queue.put_edit(Describe(about))
+
     def put_note(self, note: Note) -> None:
         """Save a note. It replaces the note with the same id."""
-        self._queue.put_note(PutNote(note))
+        self._queue.put_edit(PutNote(note))
 
     def remove_note(self, note_id: int) -> None:
         """Delete a note."""
-        self._queue.put_note(RemoveNote(note_id))
+        self._queue.put_edit(RemoveNote(note_id))
 
     def set_overloaded(self, *, is_overloaded: bool) -> None:
         """Commit only once per second while the process is overloaded. A kill can then lose that second."""

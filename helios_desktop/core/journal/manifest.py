@@ -19,6 +19,10 @@ from helios_desktop.core.model.timestamps import NS
 MANIFEST: Final = "manifest"
 """The manifest's key in `meta`. A journal has no manifest, because it grows."""
 
+OWNER: Final = "owner"
+PLACES: Final = "places"
+"""The keys in `meta` by which a cluster finds its journal (`histories.py`). A recording does not have them."""
+
 BETWEEN_RUNS: Final = "not recording"
 """The reason of a gap between two runs. Programs read it, so it never changes."""
 
@@ -111,7 +115,7 @@ def find_manifest(reader: JournalReader) -> Manifest:
 
 def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
     """Return the facts about the cluster from `meta`, without those about the file."""
-    return {key: value for key, value in meta.items() if key != MANIFEST}
+    return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES}}
 
 
 def decode_manifest(stored: str) -> Manifest | None:

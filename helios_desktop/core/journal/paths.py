@@ -37,6 +37,11 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
     return (folder or journal_folder()) / (name + SUFFIX)
 
 
+def is_set_aside(path: Path) -> bool:
+    """Return whether a file has got its name from `set_aside`. No other journal has a capital letter in its name."""
+    return re.search(r"-\d{8}T\d{6}", path.stem) is not None
+
+
 def set_aside(path: Path, label: str) -> Path:
     """Add a label and the time to the name of a file and its log, and return the new name.
 

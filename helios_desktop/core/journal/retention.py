@@ -11,19 +11,21 @@ import shutil
 import sqlite3
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from helios_desktop.core.journal.age import Span, count_expired
+from helios_desktop.core.journal.database import check_cancelled, open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError
 from helios_desktop.core.journal.writer import delete_chunks
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.files import WriterLock, remove
 
 _log = logging.getLogger(__name__)
 
@@ -177,6 +179,35 @@ class Retention:
         self._can_help = lacking <= deletable + sum(others)
         self._is_lacking = lacking + returning > 0
         return self._can_help and lacking > sum(max(0, other - deletable) for other in others)
+
+
+def delete_before(path: Path, limit_ns: float) -> None:
+    """Delete the data before a time from a journal, unless it is being recorded. Notes keep the data around them.
+
+    A journal of which nothing is left is removed.
+
+    Raises:
+        Failure: The file cannot be read or written.
+    """
+    lock = WriterLock(path)
+    try:
+        if not lock.acquire():
+            return
+        with closing(open_journal(path)) as connection:
+            segments = read_segments(connection)
+            ends_ns = [span.end_ns + max(0, span.correction_ns) for span in _read_spans(connection, segments)]
+            if max(ends_ns) >= limit_ns or _notes(connection.execute(_NOTES).fetchone()[0]):
+                for segment, end_ns in zip(segments, accumulate(ends_ns, max), strict=False):
+                    check_cancelled()
+                    if end_ns < limit_ns and not segment.has_note:
+                        _delete_segment(connection, segment)
+                while _shrink(connection, 0):
+                    check_cancelled()
+                return
+        _log.info("deleting %s: all of it is older than keep_days", path)
+        remove(path)
+    finally:
+        lock.release()
 
 
 def _deletable_beside(path: Path) -> list[int]:

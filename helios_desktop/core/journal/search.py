@@ -6,6 +6,7 @@ one of their types. All calls belong to the reader's thread and raise the same e
 
 import heapq
 import json
+import re
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
@@ -30,7 +31,7 @@ from helios_desktop.core.model.event_filter import (
     visible_text,
     with_synonyms,
 )
-from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES
 from helios_desktop.core.model.observation import Kind, Observation
 
 T = TypeVar("T")
@@ -45,6 +46,9 @@ _MAY_HAVE_WORDS: Final = (
     "SELECT rowid FROM event_text(?) "  # noqa: S608 - ours
     f"UNION ALL SELECT id FROM event INDEXED BY event_other_characters WHERE {HAS_OTHER_CHARACTERS}"
 )
+_INCIDENT_KEY: Final = re.compile(rb'"subject":"[^"]*","opened_ns":\d+,')
+_INCIDENT_HEAD_BYTES: Final = 500
+"""`Incident.key` is among the first bytes of `details`. An event in which it is not found is decoded in any case."""
 _OF_TYPES: Final = "SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?))"
 
 EventHead = tuple[int, int, str, int, str, str]
@@ -272,6 +276,27 @@ def event_heads(
     while rows := cursor.fetchmany(BATCH):
         check_cancelled()
         yield from check_types(list[EventHead], rows)
+
+
+def latest_incidents(reader: JournalReader, where: str, *values: object) -> Iterator[tuple[int, int, Event]]:
+    """Yield each incident among the events that meet an SQL condition, in the order of their first events.
+
+    Only its last event is decoded: an incident can have thousands, and each has all that was known until then.
+
+    Yields:
+        The numbers of its first and its last event, and that last event.
+    """
+    head = f"substr(CAST(details AS BLOB), 1, {_INCIDENT_HEAD_BYTES})"
+    select = f"SELECT id, {head} FROM event WHERE id IN ({_OF_TYPES}) AND {where} ORDER BY id"  # noqa: S608 - ours
+    numbers: dict[object, list[int]] = {}
+    for row in reader.connection.execute(select, (json.dumps(sorted(INCIDENT_TYPES)), *values)):
+        check_cancelled()
+        number, details = check_types(tuple[int, bytes], row)
+        key = _INCIDENT_KEY.search(details)
+        numbers.setdefault(number if key is None else key[0], []).append(number)
+    for own in numbers.values():
+        if (event := next(filter(None, map(reader.event, reversed(own))), None)) is not None:
+            yield own[0], own[-1], event
 
 
 def events_with_words(reader: JournalReader, text: str) -> list[int]:

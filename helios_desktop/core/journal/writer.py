@@ -69,7 +69,14 @@ class NewRun:
     about: Mapping[str, str] = field(default_factory=dict)
 
 
-Item = RecordedObservation | Checkpoint | RecordingGap | PutNote | RemoveNote | NewRun
+@dataclass(frozen=True)
+class Describe:
+    """Facts for `meta` that replace the known ones."""
+
+    about: Mapping[str, str]
+
+
+Item = RecordedObservation | Describe | Checkpoint | RecordingGap | PutNote | RemoveNote | NewRun
 
 
 class Writer:
@@ -135,7 +142,7 @@ class Writer:
     def describe(self, about: Mapping[str, str]) -> None:
         """Save facts about the cluster. They replace those with the same keys."""
         with self._connection:
-            self._connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", list(about.items()))
+            self._write_meta(about)
 
     def end_run(self, ended_ns: int) -> None:
         """Mark the run as finished."""
@@ -161,6 +168,8 @@ class Writer:
                             self._write_gap(item)
                         case NewRun():
                             self._write_new_run(item)
+                        case Describe(about):
+                            self._write_meta(about)
                         case PutNote(note):
                             notes.put(self._connection, note)
                         case RemoveNote(note_id):
@@ -249,6 +258,9 @@ class Writer:
 
     # Everything else
 
+    def _write_meta(self, about: Mapping[str, str]) -> None:
+        self._connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", list(about.items()))
+
     def _write_checkpoint(self, checkpoint: Checkpoint) -> None:
         # If nothing was recorded since the last checkpoint, keep that one with its samples.
         self._connection.execute(
@@ -270,7 +282,7 @@ class Writer:
         execute = self._connection.execute
         program, fold = execute("SELECT program, fold FROM run WHERE id = ?", (self._run,)).fetchone()
         execute("UPDATE run SET ended_ns = ? WHERE id = ?", (new.ended_ns, self._run))
-        self._connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", list(new.about.items()))
+        self._write_meta(new.about)
         self._chunk = None
         # Leave out one number, for the checkpoint at which the run begins.
         self._last_seq += 1

@@ -30,7 +30,7 @@ from helios_desktop.core.journal.errors import (
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.retention import Retention
-from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, Writer
+from helios_desktop.core.journal.writer import Checkpoint, Describe, Item, NewRun, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.event_budget import metrics_bytes
 from helios_desktop.core.model.observation import Kind, Observation
@@ -143,8 +143,8 @@ class WriteQueue:
         self.close_gap()  # the gap ends by the old clock
         self._batches.append(_Batch((run, checkpoint)))
 
-    def put_note(self, item: PutNote | RemoveNote) -> None:
-        """Add a change of a note. It does not count towards the limit."""
+    def put_edit(self, item: PutNote | RemoveNote | Describe) -> None:
+        """Add a change of a note or of the description. It does not count towards the limit."""
         self._batches.append(_Batch((item,)))
         self._announce()
 

@@ -103,7 +103,7 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
 
 def subject_of(event: Event) -> str:
     """Return the node that an event is about, otherwise the server that reported it."""
-    if event.type in ("term_change", "subscription", "monitor_suspended"):
+    if event.type in ("term_change", "subscription", "monitor_suspended", "cluster_reset"):
         return event.node  # it does not matter whose message showed these
     return event.node or event.observer
 

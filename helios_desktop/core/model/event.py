@@ -223,6 +223,24 @@ class NodeCrashed(Struct, frozen=True, gc=False):
         return {"node_id": self.node_id, "old_crashes": self.old_crashes, "new_crashes": self.new_crashes}
 
 
+class ClusterReset(Struct, frozen=True, gc=False):
+    """`cluster_reset`: the members have the names of the last run, but a lower term and a lower commit index."""
+
+    old_term: int
+    new_term: int
+    old_commit_index: int
+    new_commit_index: int
+
+    def summary(self, _event_type: str) -> str:
+        return (
+            f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}, "
+            f"and the commit index from {self.old_commit_index} to {self.new_commit_index}"
+        )
+
+    def record(self) -> dict[str, object]:
+        return msgspec.structs.asdict(self)
+
+
 class MonitorSuspended(Struct, frozen=True, gc=False):
     """`monitor_suspended`: ticks are missing, because this machine was asleep or the program was frozen."""
 
@@ -246,6 +264,7 @@ Fact = (
     | NodeReach
     | NodeRestarted
     | NodeCrashed
+    | ClusterReset
     | Incident
     | MonitorSuspended
     | ClockChange

@@ -330,6 +330,13 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "Check the last lines that {node} logged before this start, and the system log for an out-of-memory kill.",
         synonyms="down dead killed",
     ),
+    "cluster_reset": EventType(
+        Severity.WARNING,
+        "The members have the same names as before, but a cluster never lowers its term (Raft paper, figure 2). "
+        "It was set up again or restored from a backup, or the address now leads to another cluster. "
+        "Check where the address leads: the rows before {at} may be about another cluster.",
+        synonyms="restored replaced",
+    ),
     "monitor_suspended": EventType(
         Severity.WARNING,
         "Helios Desktop was suspended: this machine was asleep or frozen. The cluster is not affected, but "

@@ -43,7 +43,7 @@ class Kind(StrEnum):
     REST = "rest"  # an HTTP response; `source` names the request
     LOG = "log"  # a line of a log as JSON, and what follows from it; `source` is its file and number
     CONNECTION = "connection"  # a `ConnectionChange` as JSON
-    TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON
+    TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON. With a `source`: a `LastSeen`
 
 
 class Observation(Struct, frozen=True, gc=False):
@@ -279,7 +279,7 @@ def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
 
 def clock_change(observation: Observation) -> ClockChange | None:
     """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
-    return _decode_clock_change(observation.text) if observation.text else None
+    return _decode_clock_change(observation.text) if observation.text and not observation.source else None
 
 
 def as_quoted(observation: Observation, names: Mapping[str, str]) -> Observation:

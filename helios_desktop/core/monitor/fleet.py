@@ -9,6 +9,7 @@ from typing import Any
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.short_names import ShortNames, short_names
+from helios_desktop.core.monitor.histories import ClusterKey, key_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.tasks import Tasks, shielded
@@ -48,6 +49,11 @@ class OpenCluster:
         return self.config if self.monitor is None else self.monitor.config
 
     @property
+    def key(self) -> ClusterKey:
+        """Which cluster this is, with all places that its history knows."""
+        return key_of(replace(self.config, earlier_places=self.shown_config.earlier_places))
+
+    @property
     def is_running_past(self) -> bool:
         """Whether this is the demo, and there is nothing to show until its past was simulated."""
         return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
@@ -73,7 +79,7 @@ class Fleet:
         self._opened: dict[OpenCluster, asyncio.Task[None] | None] = {}
         self._demo: asyncio.Future[OpenCluster] | None = None
         self._running = Tasks()
-        self._tasks: dict[asyncio.Task[None], ClusterConfig | None] = {}
+        self._tasks: dict[asyncio.Task[None], OpenCluster | None] = {}
         """All tasks that have not ended, also of closed clusters; None is the demo."""
         self._listeners: tuple[Callable[[], None], ...] = ()
 
@@ -91,6 +97,12 @@ class Fleet:
 
         return stop
 
+    def find(self, config: ClusterConfig) -> OpenCluster | None:
+        """Return this cluster if it is open. `ClusterKey` decides."""
+        key = key_of(config)
+        same = (other for other in self._opened if other.demo is None and other.key.matches(key))
+        return min(same, key=lambda other: other.config.saved_id != config.saved_id, default=None)
+
     async def open(self, config: ClusterConfig) -> OpenCluster:
         """Watch a cluster, and return it as soon as there is a monitor or a message.
 
@@ -98,17 +110,20 @@ class Fleet:
         and keeps its subscriptions.
         """
         is_retry = config.credentials.is_typed and self.refused.allow(config.credentials)
-        opened = next(
-            (other for other in self._opened if other.demo is None and is_same_cluster(other.config, config)), None
-        )
+        opened = self.find(config)
         if opened is None:
             opened = OpenCluster(config)
             self._start_watching(opened)
-        elif is_retry or not (self._is_running(opened) and _has_same_settings(opened.config, config)):
-            self._cancel(opened)
-            opened.config = replace(config, topics=opened.config.topics)
-            opened.is_ready.clear()
-            self._start_watching(opened)
+        else:
+            config = _merged(opened.config, config)
+            continues = not is_retry and self._is_running(opened) and _try_to_continue(opened, config)
+            opened.config = config
+            if continues:
+                self._notify()
+            else:
+                self._cancel(opened)
+                opened.is_ready.clear()
+                self._start_watching(opened)
         await opened.is_ready.wait()
         return opened
 
@@ -152,22 +167,23 @@ class Fleet:
 
     def _start_watching(self, opened: OpenCluster) -> None:
         opened.is_dead = False
-        task = self._create_task(self._run(opened, self._previous_tasks(opened.config)), opened.config)
+        task = self._create_task(self._run(opened, self._previous_tasks(opened.key)), opened)
         task.add_done_callback(partial(self._on_stopped, opened))
         self._opened[opened] = task
         self._notify()
 
-    def _create_task(self, coroutine: Coroutine[Any, Any, None], config: ClusterConfig | None) -> asyncio.Task[None]:
+    def _create_task(self, coroutine: Coroutine[Any, Any, None], opened: OpenCluster | None) -> asyncio.Task[None]:
         task = self._running.start(coroutine, "monitor")
-        self._tasks[task] = config
+        self._tasks[task] = opened
         task.add_done_callback(self._tasks.pop)
         return task
 
-    def _previous_tasks(self, config: ClusterConfig | None) -> set[asyncio.Task[None]]:
+    def _previous_tasks(self, key: ClusterKey | None) -> set[asyncio.Task[None]]:
         """Return the tasks that watched this cluster before, and still use its journal."""
-        if config is None:
+        if key is None:
             return {task for task, other in self._tasks.items() if other is None}
-        return {task for task, other in self._tasks.items() if other is not None and is_same_cluster(other, config)}
+        same = (task for task, other in self._tasks.items() if other is not None and other.key.matches(key))
+        return {task for task in same if task.cancelling()}
 
     async def _run(self, opened: OpenCluster, previous: set[asyncio.Task[None]]) -> None:
         if previous:
@@ -235,14 +251,18 @@ class Fleet:
             listener()
 
 
-def is_same_cluster(config: ClusterConfig, other: ClusterConfig) -> bool:
-    """Return whether both have the same journal, or the same gateways if at most one of them is saved."""
-    if config.saved_id and other.saved_id:
-        return config.saved_id == other.saved_id
-    has_same_journal = not (config.saved_id or other.saved_id) and config.address == other.address
-    return has_same_journal or set(config.addresses) == set(other.addresses)
+def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
+    """Return how to watch a cluster that is opened again. Some addresses of a saved cluster stand for all."""
+    if present.saved_id and not wanted.saved_id and key_of(wanted).places <= key_of(present).places:
+        return present if wanted.credentials.is_anonymous else replace(present, credentials=wanted.credentials)
+    return replace(wanted, topics=present.topics, earlier_places=frozenset())
 
 
-def _has_same_settings(config: ClusterConfig, other: ClusterConfig) -> bool:
-    # The login path may have been learnt since, and the subscriptions changed.
-    return replace(config, login_path=other.login_path, topics=other.topics) == other
+def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
+    """Return whether the monitor continues with these settings. It is given any further addresses."""
+    present = replace(opened.config, login_path=config.login_path)  # that may have been learnt since
+    if present.addresses == config.addresses or opened.monitor is None:
+        return present == config
+    return replace(present, name=config.name, addresses=config.addresses) == config and opened.monitor.add_gateways(
+        config
+    )

@@ -110,14 +110,15 @@ class MemberSessions:
         return {name: session for name, session in self.by_name.items() if isinstance(session, GatewaySession)}
 
     def start(self, group: asyncio.TaskGroup) -> None:
-        """Run the first sessions in `group`, and later ones until `start_no_more`."""
+        """Run the missing sessions of the configuration in `group`, and later ones until `start_no_more`."""
         self._group = group
         if self._owner.config.follows_members:
             for member in self._owner.config.first_members:
                 self._start_session(group, member, self._owner.config.address, member)
         else:
             for address in self._owner.config.addresses:
-                self._start_session(group, address.name, address, None)
+                if address.name not in self.by_name:
+                    self._start_session(group, address.name, address, None)
 
     def start_no_more(self) -> None:
         """Start no further session, because the task group ends."""

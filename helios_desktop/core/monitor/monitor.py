@@ -21,10 +21,11 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.cluster.continuation import first_tick
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, LastSeen, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import FAILURES
@@ -103,6 +104,7 @@ class Monitor:
         wall_ns: Callable[[], int] | None = None,
         fetch_history: HistoryFetcher | None = None,
         folder: Path | None = None,
+        last_seen: LastSeen | None = None,
     ) -> None:
         """Prepare a monitor; `run` connects.
 
@@ -112,7 +114,12 @@ class Monitor:
         wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
         fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
         folder:        that of the journals, to remember the members that are found; None to remember nothing
+        last_seen:     what the last run in the journal saw; what has changed since then gets events
         """
+        self.is_another_cluster: Callable[[ClusterState, ClusterState], bool] = lambda _before, _after: False
+        """Is asked with the state before and after new reports. If true, nothing is recorded or passed on any more."""
+        self._last_seen = last_seen if config.past is None else None
+        self._has_ended = False
         self.config = config
         self.pace = Pace(config.slowdown, rng.random())
         self.clock = Clock(now_ns, wall_ns or now_ns)
@@ -209,6 +216,8 @@ class Monitor:
             # The past can be from another machine, whose clock may be ahead.
             self.clock.shift_ns += max(0, self.state.now_ns - self.now_ns())
             try:
+                if self._last_seen is not None:
+                    self.apply(first_tick(self.now_ns(), self._last_seen))
                 if self._known is not None:
                     group.create_task(self._known.keep_saved(), name="known members")
                 if not self.feed.is_cut_off:
@@ -278,6 +287,23 @@ class Monitor:
             session.subscribe(topics)
         for listener in self._topic_listeners:
             listener()
+
+    def add_gateways(self, config: ClusterConfig) -> bool:
+        """Take the name and the further addresses of `config`, while the open connections continue.
+
+        Returns:
+            False if that needs a new monitor: an address is left out, or the sessions are not one per address.
+        """
+        is_one_each = self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
+        if (
+            self._group is None
+            or self.is_relayed
+            or not (is_one_each and {*self.config.addresses} <= {*config.addresses})
+        ):
+            return False
+        self.config = dataclasses.replace(self.config, name=config.name, addresses=config.addresses)
+        self._sessions.start(self._group)
+        return True
 
     def reconnect_now(self) -> None:
         """Connect now: skip a backoff, and retry what was rejected."""
@@ -352,11 +378,12 @@ class Monitor:
 
     def apply(self, *observations: Observation) -> None:
         """Fold and record observations, and pass them to the listeners."""
-        if not observations:
+        if not observations or self._has_ended:
             return
-        projection = self._projection
-        nodes = projection.state.nodes
+        projection, before = self._projection, self.state
         applied = self._fold(observations)
+        if self._ends_at(before, self.state):
+            return
         self._sessions.spend(applied)
         try:
             if self._journal is not None and not self.feed.is_cut_off:
@@ -366,16 +393,19 @@ class Monitor:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
             self.fail(error)
-        for recorded in applied:
-            for event in recorded.events:
-                if event.type == "node_reachable":
-                    self._sessions.reconnect_to(event.node)
+        for event in (event for recorded in applied for event in recorded.events if event.type == "node_reachable"):
+            self._sessions.reconnect_to(event.node)
         if self.config.keeps_recent_only and any(observation.kind is Kind.TICK for observation in observations):
             self._drop_old_samples()
-        if nodes is not projection.state.nodes:
+        if before.nodes is not projection.state.nodes:
             self._sessions.follow_members()
         if self._known is not None:
             self._sessions.recall_members(self._known, observations)
+
+    def _ends_at(self, before: ClusterState, after: ClusterState) -> bool:
+        if self.is_another_cluster(before, after):
+            self._has_ended, self._journal, self._projection.state = True, None, before
+        return self._has_ended
 
     def _drop_old_samples(self) -> None:
         """Keep the recent samples of the graphs, and those that the next checkpoint has to record."""
@@ -388,6 +418,8 @@ class Monitor:
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
         """Adopt the state of a gateway, and leave room in the journal for what it has recorded before."""
+        if self._ends_at(self.state, state):
+            return
         if self._history_fetcher is None:
             self.replace_projection(state, series, self.state.now_ns)
         else:

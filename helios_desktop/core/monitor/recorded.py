@@ -12,33 +12,40 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.continuation import members_of_another_cluster
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import EarlierFormatError
 from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.manifest import OWNER, PLACES
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.histories import History, choose_history, key_of, read_last_seen
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
-from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.tasks import in_background, run_until_first_end
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 
 def describe_run(config: ClusterConfig, now_ns: int) -> RunInfo:
     """Return the description of a recording session that starts now, or with its past."""
-    about = {
-        "cluster": config.name,
-        "environment": config.environment,
-        "sources": "\n".join(str(address) for address in config.addresses),
-        "remarks": "\n".join(config.remarks),
-    }
+    about = _names(config) | {"remarks": "\n".join(config.remarks)}
     return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
+
+
+def _names(config: ClusterConfig) -> dict[str, str]:
+    sources = "\n".join(str(address) for address in config.addresses)
+    return {"cluster": config.name, "environment": config.environment, "sources": sources}
 
 
 KEPT_DEMOS: Final = 3
@@ -64,14 +71,17 @@ async def watch(
     limits:     the retention settings; called by the thread that writes
     """
     refused = refused or RefusedPasswords()
-    path = journal_of(config, folder, now_ns())
     if _is_own_demo(config):
         await in_thread(partial(remove_old_demos, folder))
+    members: frozenset[str] = frozenset()
     while True:
+        history = await in_thread(partial(_history_of, config, journal_of(config, folder, now_ns()), members))
+        seen = await in_thread(partial(read_last_seen, history.path))
         steady_ns = make_clock(now_ns)
+        remarks = _another_cluster_text(members, is_known=seen is not None) if members else config.remarks
         make_monitor = partial(
             Monitor,
-            config,
+            replace(config, earlier_places=history.key.places, remarks=remarks),
             now_ns=steady_ns,
             rng=random.SystemRandom(),
             wall_ns=now_ns,
@@ -79,26 +89,89 @@ async def watch(
             fetch_history=fetch_history,
             folder=folder,
         )
-        appender = JournalAppender(path, describe_run(config, steady_ns()), limits=limits)
+        run = describe_run(config, steady_ns())
+        # Only the members show that this is its history. Until they are known, the history keeps its description.
+        about = _describe(config, history) if seen is None or key_of(config) == history.key else history.about
+        about = {**about, "remarks": run.about["remarks"]}
+        appender = JournalAppender(history.path, replace(run, about=about), limits=limits)
         try:
-            if await appender.open() is not Opening.BUSY:
-                monitor = make_monitor(appender=appender)
-                try:
-                    await monitor.run_past()
-                    on_monitor(monitor)
-                    await monitor.run()
-                finally:
-                    await monitor.close_recording()
+            if await appender.open() is Opening.BUSY:
+                monitor = make_monitor()
+                on_monitor(monitor)
+                on_message(
+                    f"Not recorded: another process is recording this cluster to {history.path}. "
+                    "Recording starts when that process exits."
+                )
+                await _run_until_unlocked(monitor, history.path)
+            else:
+                monitor = make_monitor(appender=appender, last_seen=seen)
+                _keep_described(monitor, appender, history)
+                members = await _record(monitor, on_monitor, is_retry=bool(members))
         finally:
             await appender.close()
-        monitor = make_monitor()
+        config = replace(monitor.config, past=None, remarks=(), earlier_places=frozenset())
+
+
+async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None], *, is_retry: bool) -> frozenset[str]:
+    """Run a monitor until its addresses lead to another cluster, and return the members of that."""
+    found: asyncio.Future[frozenset[str]] = asyncio.get_running_loop().create_future()
+
+    def is_another_cluster(before: ClusterState, after: ClusterState) -> bool:
+        # If the addresses lead to two clusters at once, a second check of the first status could go on forever.
+        if found.done() or (is_retry and not before.members):
+            return False
+        if members := members_of_another_cluster(before, after):
+            found.set_result(members)
+        return bool(members)
+
+    if not _has_fixed_journal(monitor.config):
+        monitor.is_another_cluster = is_another_cluster
+    try:
+        await monitor.run_past()
         on_monitor(monitor)
-        on_message(
-            f"Not recorded: another process is recording this cluster to {path}. "
-            "Recording starts when that process exits."
-        )
-        await _run_until_unlocked(monitor, path)
-        config = replace(config, past=None, remarks=())
+        await run_until_first_end(monitor.run(), asyncio.wait_for(found, None))
+    finally:
+        await monitor.close_recording()
+    return found.result()
+
+
+def _another_cluster_text(members: frozenset[str], *, is_known: bool) -> tuple[str, str]:
+    own = "Its own history continues." if is_known else "A new history begins."
+    return (
+        f"This is another cluster than last time: it has {members_text(sorted_names(members))}.",
+        f"{own} The other history is on the start page, and continues when its cluster is back.",
+    )
+
+
+def _has_fixed_journal(config: ClusterConfig) -> bool:
+    """Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree."""
+    return _is_own_demo(config) or config.is_unattended
+
+
+def _history_of(config: ClusterConfig, default: Path, members: frozenset[str]) -> History:
+    key = key_of(config)
+    return History(default, key, {}) if _has_fixed_journal(config) else choose_history(key, default, members)
+
+
+def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
+    """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
+    key = key_of(config)
+    about = dict(history.about) if history.key.owner and not key.owner else _names(config)
+    # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
+    places = () if config.is_unattended and key.owner else key.places | history.key.places
+    return about | {OWNER: key.owner or history.key.owner, PLACES: "\n".join(sorted(places))}
+
+
+def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
+    described: ClusterConfig | None = None
+
+    def describe(_observation: Observation, _events: tuple[Event, ...]) -> None:
+        nonlocal described
+        if monitor.config is not described and monitor.state.members:
+            described = monitor.config
+            appender.describe(_describe(described, history))
+
+    monitor.listen(describe)
 
 
 async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
@@ -107,18 +180,13 @@ async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
             await asyncio.sleep(LOCK_POLL_S)
 
 
-def saved_journal(saved_id: str, folder: Path) -> Path:
-    """Return the journal of a saved cluster."""
-    return journal_path(f"profile-{saved_id}", folder)
-
-
 def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
-    """Return the journal of a cluster: named by the id of a saved cluster, otherwise by its first address.
+    """Return the path for the first journal of a cluster: by the id of a saved cluster, or else by its first address.
 
     Each start of the demo is another cluster, so its journal is named by the present time.
     """
     if config.saved_id:
-        return saved_journal(config.saved_id, folder)
+        return folder / f"{key_of(config).owner}{SUFFIX}"
     if _is_own_demo(config):
         start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
         return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)

@@ -10,10 +10,9 @@ from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.journal.search import Search
+from helios_desktop.core.journal.search import Search, latest_incidents
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import state_at, state_before
 
@@ -49,8 +48,7 @@ def all_incident_rows(path: Path, within: Within) -> list[IncidentRow]:
     with opened(path) as reader, reader.snapshot():
         # These began before the recording: it was trimmed, or retention has deleted their events.
         begun = list(open_incident_events(state_before(reader)))
-        blocks = Search(reader, EventFilter(types=INCIDENT_TYPES)).events()
-        events = chain(begun, chain.from_iterable(blocks))
+        events = chain(begun, (event for _first, _last, event in latest_incidents(reader, "1")))
         last = {event.body.key: event for event in events if isinstance(event.body, Incident)}.values()
         rows = incident_rows(last, read_final_rows(reader, last))
     since_ns, until_ns = within.since_ns, within.until_ns

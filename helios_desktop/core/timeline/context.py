@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.change_text import was_leader_already
 from helios_desktop.core.model.event import (
     ConnectionEvent,
@@ -166,7 +167,7 @@ class Context:
         gaps = [
             _no_data(gap.since_ns, gap.until_ns, one_line(as_sentence(f"nothing was recorded: {gap.reason_text}")))
             for gap in self._missing
-            if gap.lost or gap.until_ns - gap.since_ns >= _SHORTEST_GAP_NS
+            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= _SHORTEST_GAP_NS
         ]
         changed = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
         for row, body in events:

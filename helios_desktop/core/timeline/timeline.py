@@ -18,10 +18,9 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.manifest import missing_spans
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import event_heads
+from helios_desktop.core.journal.search import event_heads, latest_incidents
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
@@ -150,11 +149,11 @@ class Timeline:
             self._context.keep(lambda number: number >= end or number in stored)
             self._periodic.forget_chunks()
         if first < until:
-            for found in reader.notable_events(
-                _FOR_CONTEXT, first, until, json.dumps([*CONTEXT_TYPES, *INCIDENT_TYPES])
-            ):
+            for found in reader.notable_events(_FOR_CONTEXT, first, until, json.dumps(sorted(CONTEXT_TYPES))):
                 if self._index.kept.get(found.id) is None and (event := found.event()) is not None:
                     self._context.add(found.id, event)
+            for _first, number, latest in latest_incidents(reader, "id >= ? AND id < ?", first, until):
+                self._context.add(number, latest)
             self._index.add_stored(reader, first, until)
             self._read_until = until
         if self._live is not None and self._read_until >= self._stored_until:

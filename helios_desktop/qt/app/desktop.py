@@ -5,11 +5,10 @@ import os
 import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
@@ -141,15 +140,15 @@ async def _main(
             if instance is not None:
                 notifications.begin()
                 instance.serve(lambda request: requests.start(_open_request(request, program, host)))
-            restore = partial(session.run, window.show_error, restores=settings.current.window.reopen)
-            await _show(start, host, restore)
+                requests.start(program.apply_retention(), "retention")
+            await _show(start, host, session)
         finally:
             # A logout closes the window, sends a signal and ends the display, all at about the same time.
             await uninterrupted(shut_down())
     return 0
 
 
-async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
+async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) -> None:
     """Open what the command line specifies, or restore the last session. Return when the window is closed."""
     window = host.window
     request = start.request
@@ -162,12 +161,12 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
     if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
         _save_picture(window, start.screenshot.path)
-    elif request.files or request.source.is_given or request.link:
-        # This start opens only what the command line specifies. The next plain start restores the last session.
-        await window.wait_closed()
     else:
+        is_plain = not (request.files or request.source.is_given or request.link)
         tasks = Tasks()
-        tasks.start(restore(), "session restore")
+        tasks.start(
+            session.run(window.show_error, restores=is_plain and host.settings.current.window.reopen), "session"
+        )
         try:
             await window.wait_closed()
         finally:

@@ -1,10 +1,12 @@
 """The application without its window: the saved clusters with their secrets, the open clusters, and recordings."""
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Final, NoReturn
 
 from msgspec import structs
 
@@ -13,13 +15,19 @@ from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedCl
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
+from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.recordings.opening import Opener, RunJob
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.endpoint import Ask
+from helios_desktop.core.system.threads import in_thread
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
+
+_FIRST_RETENTION_S: Final = 15.0
+"""By then, the clusters of the last session have opened their journals."""
+_RETENTION_INTERVAL_S: Final = 3_600.0
 
 
 class Program:
@@ -56,6 +64,13 @@ class Program:
     async def open_recording(self, path: Path, *, reanalyzes: bool, run: RunJob) -> tuple[Replay, str]:
         """Open a recording like `Opener.open`. The caller closes the replay."""
         return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes, run=run)
+
+    async def apply_retention(self) -> NoReturn:
+        """Delete old data of the clusters that are not open, once per hour. The others have their writers for that."""
+        await asyncio.sleep(_FIRST_RETENTION_S)
+        while True:
+            await in_thread(partial(apply_retention, self.journals, self.now_ns(), self._limits().age_s))
+            await asyncio.sleep(_RETENTION_INTERVAL_S)
 
     def asking(self, config: ClusterConfig) -> ClusterConfig:
         """Return the configuration with the way in which this program asks the user."""

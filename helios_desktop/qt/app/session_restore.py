@@ -87,7 +87,12 @@ class SessionRestore:
         self._changed = asyncio.Event()
 
     async def run(self, show_error: Callable[[str], None], *, restores: bool) -> None:
-        """Restore the last session if `restores`, and save this one until cancelled."""
+        """Restore the last session if `restores`, and save this one until cancelled.
+
+        Without `restores`, the last session stays until a cluster is opened: a look at a recording does not end it.
+        """
+        if not restores:
+            await self._wait_for_cluster()
         stop = self._program.fleet.listen(self._changed.set)
         try:
             async with asyncio.TaskGroup() as group:
@@ -98,6 +103,18 @@ class SessionRestore:
             stop()
             self._attempts = 0
             self._file.write(self._session())
+
+    async def _wait_for_cluster(self) -> None:
+        # The demo does not take the place of clusters that are monitored.
+        keeps_last = any(cluster.saved_cluster for cluster in self._file.read().clusters)
+        stop = self._program.fleet.listen(self._changed.set)
+        try:
+            while not any(opened.demo is None or not keeps_last for opened in self._program.fleet.opened):
+                await self._changed.wait()
+                self._changed.clear()
+        finally:
+            stop()
+        self._changed.set()
 
     async def _restore(self, show_error: Callable[[str], None]) -> None:
         last = self._file.read()

@@ -7,15 +7,14 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
-from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import WAITING, Secrets
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
-from helios_desktop.core.monitor.fleet import OpenCluster, is_same_cluster
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
@@ -72,9 +71,10 @@ class WindowHost:
         """The saved passwords and tokens."""
         return self._program.secrets
 
-    def journal_of(self, saved_cluster: SavedCluster) -> Path:
-        """Return where a saved cluster is recorded."""
-        return saved_journal(saved_cluster.id, self._program.journals)
+    @property
+    def journals(self) -> Path:
+        """The folder of the journals."""
+        return self._program.journals
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
@@ -97,9 +97,8 @@ class WindowHost:
         if since_ns is not None:
             read = partial(with_logged_past, self._program.asking(config), since_ns, self._tasks)
             config = await ProgressDialog("Reading logs", self.window).follow(read) or config
-            for opened in fleet.opened:
-                if config.past is not None and is_same_cluster(opened.config, config):
-                    await fleet.close(opened)
+            if config.past is not None and (opened := fleet.find(config)) is not None:
+                await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
         self._navigator.show(await fleet.open(config))
 

@@ -17,6 +17,7 @@ from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.histories import list_histories
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
@@ -84,6 +85,22 @@ def read_last_state(journal: Path) -> LastKnownState | None:
             )
     except RecordingError:
         return None
+
+
+def read_histories(folder: Path) -> list[RecentRecording]:
+    """Return the history of each cluster that was watched, whether it is saved or not."""
+    return [
+        RecentRecording(
+            history.path,
+            history.last_ns,
+            history.about.get("cluster") or history.path.stem,
+            history.first_ns,
+            history.last_ns,
+            size_of(history.path),
+        )
+        for history in list_histories(folder)
+        if history.last_ns
+    ]
 
 
 def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
@@ -227,7 +244,9 @@ class RecordingRow(RowButton):
         # The file name of the recording history says nothing to the user.
         is_own = recording.path.suffix == SUFFIX
         self._name = recording.cluster if is_own else recording.path.name
-        self._about = ", ".join(filter(None, ("" if is_own else recording.cluster, _period(recording, view.times))))
+        self._about = ", ".join(
+            filter(None, ("History" if is_own else recording.cluster, _period(recording, view.times)))
+        )
         self.setAccessibleName(f"{self._name}, {self._about}")
         self.setToolTip(plain_tip(str(recording.path)))
         self._mark, self._texts = Symbol(), (Text(), Text(MEDIUM), Text(), Text())

@@ -14,12 +14,20 @@ from helios_desktop.core.cluster.history.roles import (
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.graph import visible_off_spans
-from helios_desktop.core.graphs.lanes import LOST_KIND, Part, leader_lane, member_lanes, with_term
+from helios_desktop.core.graphs.lanes import (
+    LOST_KIND,
+    Elections,
+    Part,
+    crowded_elections,
+    leader_lane,
+    member_lanes,
+    with_term,
+)
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle, date_time_text, duration_text
+from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
@@ -41,6 +49,7 @@ _BY_SEVERITY: Final = ("candidate", LOST_KIND, "leader", "unknown", "learner", "
 """If several roles share one pixel, the first one in this order is drawn."""
 _MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 6.0
+_CROWDED_PX: Final = 30
 BELOW_LINE_PX: Final = 6
 """From the line of a lane to its bottom. The words are above the line."""
 
@@ -76,6 +85,8 @@ class Lanes:
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
         self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
+        self.elections: Sequence[Elections] = ()
+        """Those that are too close together for the names of their leaders."""
         self._off: Sequence[Span] = ()
         self._focus: Incident | None = None
         self._end_ns = 0
@@ -90,6 +101,8 @@ class Lanes:
         self._off = [(scale.clip(gap.since_ns), scale.clip(gap.until_ns or end_ns)) for gap in off]
         self.leads = leader_lane(periods, scale.since_ns)
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
+        visible = [lead for lead in self.leads if lead.since_ns < scale.until_ns]
+        self.elections = crowded_elections(visible, _CROWDED_PX * scale.span_ns / scale.width_px)
         self.lanes = [
             Lane(node, health.members.get(node) or MemberHealth(node), parts)
             for node, parts in member_lanes(periods, self.leads, scale.since_ns).items()
@@ -106,15 +119,17 @@ class Lanes:
                 draw_horizontal_line(
                     painter, left, 0, right - left, theme.text_tertiary if is_past else theme.accent, 3
                 )
-                word = style.names.of(lead.leader) if lane is None else "leader"
-                texts = (with_term(word, lead.term), word)
-                captions.append(Caption(left, right, texts, theme.text_secondary, theme.background))
+                if right - left > _GAP_PX:
+                    word = style.names.of(lead.leader) if lane is None else "leader"
+                    texts = (with_term(word, lead.term), word)
+                    captions.append(Caption(left, right, texts, theme.text_secondary, theme.background))
             elif lane is None and not lead.is_known and right - left > 1:
                 _draw_unknown(painter, theme, left, right)
+        captions += self._paint_elections(painter, theme, lane)
         captions += self._paint_trouble(painter, theme, lane)
-        for band in style.bands:
+        for band in (band for band in style.bands if band.outage is None):
             left, right = self._scale.clip(band.since_ns), self._scale.clip(band.until_ns)
-            if band.outage is None and right - left > 1:
+            if right - left > 1:
                 _draw_unknown(painter, theme, left, right, erases=True)
         for left, right in self._off:
             area = QRectF(left, BELOW_LINE_PX - measures.lane, right - left, measures.lane)
@@ -122,6 +137,14 @@ class Lanes:
             captions = [caption for caption in captions if not left <= caption.left < right]
             captions.append(Caption(left, right, ("Status is turned off",), theme.text_secondary, theme.surface))
         _draw_captions(painter, measures.axis, captions, self._scale.width_px)
+
+    def _paint_elections(self, painter: QPainter, theme: Theme, lane: Lane | None) -> Iterator[Caption]:
+        """Mark crowded elections in the top lane. Otherwise they would look like one long leadership."""
+        for since_ns, until_ns, number in self.elections if lane is None or lane is self.lanes[0] else ():
+            left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
+            if lane is None:
+                draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.warning, 3)
+            yield Caption(left, math.inf, (count_text(number, "election"),), theme.warning_text, theme.background)
 
     def _paint_cause(self, painter: QPainter, style: GraphStyle, node: str) -> Iterator[Caption]:
         focus, theme, height = self._focus, style.theme, style.measures.lane

@@ -11,7 +11,7 @@ from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QGraphicsWidget
 
 from helios_desktop.core.graphs.bands import label_order, label_sides
-from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
+from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, merged_spans, only, split_at
 from helios_desktop.core.model.event_types import SUBSCRIPTIONS
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
@@ -112,10 +112,12 @@ class Plot:
     def _draw_regions(self) -> None:
         graph, style = self._legend.graph, self._legend.style
         theme, spans = style.theme, [(band.since_ns / NS, band.until_ns / NS) for band in style.bands]
-        for since_s, until_s in (*graph.gaps(spans), *spans):
+        near_s = _MIN_BAND_PX * self._pixel[0]
+        for since_s, until_s in merged_spans((*graph.gaps(spans), *spans), near_s):
             self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-        for since_ns, until_ns in filter(None, (band.proved_ns for band in style.bands)):
-            self._region(since_ns / NS, until_ns / NS, theme.no_leader_certain)
+        proved = filter(None, (band.proved_ns for band in style.bands))
+        for since_s, until_s in merged_spans(((since / NS, until / NS) for since, until in proved), near_s):
+            self._region(since_s, until_s, theme.no_leader_certain)
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
 

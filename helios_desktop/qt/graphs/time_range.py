@@ -29,7 +29,7 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
 
 EVERYTHING: Final = 0
-LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, EVERYTHING)
+LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
 _STEPS_S: Final = (*range(60, 600, 60), 600, 900, 3_600, 21_600, 86_400)
 """A new cluster is shown in the first range that has room for all its data."""
@@ -132,7 +132,7 @@ class VisibleRange(QObject):
 
 def length_text(length_s: int) -> str:
     """Return `5 min`, `1 h`, or `Everything`."""
-    return "Everything" if length_s == EVERYTHING else age_text(length_s * NS)
+    return {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}.get(length_s) or age_text(length_s * NS)
 
 
 def range_after_key(key: int, view: Span) -> Span | None:

@@ -37,7 +37,7 @@ class Chips(QWidget):
         super().__init__()
         self.buttons = {kind: QPushButton(kind.capitalize()) for kind in RowKind}
         self.more = FlatButton("", "chevron_down")
-        self._counts: Mapping[RowKind, int] = {}
+        self._counts: Mapping[RowKind, int | None] = {}
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
         row.setSpacing(_GAP_PX)
@@ -70,18 +70,18 @@ class Chips(QWidget):
             button.setChecked(kind in kinds)
         self.changed.emit()
 
-    def show_counts(self, counts: Mapping[RowKind, int]) -> None:
-        """Write the counts. A kind that is left out is still being counted."""
+    def show_counts(self, counts: Mapping[RowKind, int | None]) -> None:
+        """Write the counts. A kind that is left out is still being counted; one with None is not counted."""
         if counts == self._counts:
             return
         self._counts = counts
         for kind, button in self.buttons.items():
             count = counts.get(kind)
-            text = "…" if count is None else count_text(count)
-            button.setAccessibleName(f"{kind.capitalize()} {text}")
+            text = "…" if kind not in counts else "" if count is None else count_text(count)
+            button.setAccessibleName(f"{kind.capitalize()} {text}".rstrip())
             if count is not None and count >= _SHORT_FROM:
                 text = f"{count_text(count // 1_000)} k"
-            button.setText(f"{kind.capitalize()} {text}")
+            button.setText(f"{kind.capitalize()} {text}".rstrip())
             show_kind(button, "chip" if count else "empty chip")
         self._fit()
 

@@ -120,14 +120,14 @@ class TimelineHeader(QWidget):
         show_kind(self.message, "problem" if is_error else "faint")
         self._show_filter()
 
-    def show_counts(self, counts: Mapping[RowKind, int], listed: Collection[RowKind], problem: str) -> None:
+    def show_counts(self, counts: Mapping[RowKind, int | None], listed: Collection[RowKind], problem: str) -> None:
         """Write how many rows match, or a problem. A kind that is left out is still being counted."""
         self.chips.show_counts(counts)
         if problem:
             self.show_message(problem, is_error=True)
         elif self.filter != EventFilter() and not self._has_error:
-            count = sum(counts.get(kind, 0) for kind in listed)
-            more = sum(counts.get(kind, 0) for kind in RowKind if kind not in listed)
+            count = sum(counts.get(kind) or 0 for kind in listed)
+            more = sum(counts.get(kind) or 0 for kind in RowKind if kind not in listed)
             text = f"{count_text(count)} {'match' if count == 1 else 'matches'}"
             text += f", and {count_text(more)} in other kinds of rows" if more else ""
             self.show_message(text if all(kind in counts for kind in listed) else "Searching…")

@@ -11,11 +11,12 @@ from PySide6.QtCore import QPoint, Qt, QTimer, Signal
 from PySide6.QtWidgets import QVBoxLayout, QWidget
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
@@ -250,7 +251,7 @@ class TimelinePanel(QWidget):
 
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
         self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
-        if self._loader is not None:  # this can take long, so any other job replaces it
+        if self._loader is not None and _counts_periodic(query):  # this can take long, so any other job replaces it
             self._loader.ask(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}), self._show_periodic)
         self.model.show(page.folded)
         then()
@@ -279,10 +280,10 @@ class TimelinePanel(QWidget):
 
     def _show_status(self) -> None:
         page, query = self.page, self.query
-        counts: dict[RowKind, int] = {
+        counts: dict[RowKind, int | None] = {
             kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page
         }
-        if self._periodic is not None:
+        if self._periodic is not None or not _counts_periodic(query):
             counts[RowKind.PERIODIC] = self._periodic
         self.header.show_counts(counts, query.listed_kinds, self._problem)
         unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} new" if page.unseen else ""
@@ -386,3 +387,8 @@ class TimelinePanel(QWidget):
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self._show_query)
         view.appearance_changed.connect(rows.viewport().update)
+
+
+def _counts_periodic(query: Query) -> bool:
+    """With a filter, each periodic message must be decoded to be counted. That is only worth it if they are listed."""
+    return RowKind.PERIODIC in query.listed_kinds or without_range(query.filter) == EventFilter()

@@ -52,7 +52,7 @@ class StartController:
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
-        self.page = StartPage(view, settings, tasks, host.journal_of)
+        self.page = StartPage(view, settings, tasks, host.journals)
         view.source_changed.connect(self._list_source)
 
     def connect_signals(

@@ -1,7 +1,6 @@
-"""The start page: the ways to begin, the saved clusters with their last known state, and recent recordings."""
+"""The start page: the ways to begin, the saved clusters with their last known state, histories and recordings."""
 
 import time
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Final, Literal
@@ -12,12 +11,14 @@ from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.histories import find_history, list_histories, parse_key
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
     RecordingRow,
     SavedClusterRow,
+    read_histories,
     read_last_state,
     read_recording,
     recent_recordings,
@@ -43,7 +44,7 @@ _BUTTON_PX: Final = 30
 class StartPage(QWidget):
     """Call `set_busy` while a choice is being carried out, so that it cannot be made twice.
 
-    journal_of: returns where a saved cluster is recorded
+    journals: the folder with the histories of the clusters
     """
 
     demo_requested = Signal()
@@ -63,14 +64,12 @@ class StartPage(QWidget):
     file_requested = Signal(object)
     """The user wants to open the recording at this path."""
 
-    def __init__(
-        self, view: ViewContext, settings: QSettings, tasks: Tasks, journal_of: Callable[[SavedCluster], Path]
-    ) -> None:
+    def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks, journals: Path) -> None:
         super().__init__()
         self._view = view
         self._settings = settings
         self._tasks = tasks
-        self._journal_of = journal_of
+        self._journals = journals
         self._listed: tuple[object, ...] = ()
         self._demo_signs: set[str] = set()
         self.settings = FlatButton("Settings", "settings")
@@ -193,18 +192,25 @@ class StartPage(QWidget):
     # Reading files
 
     async def _read_last_states(self) -> None:
+        histories = await in_thread(partial(list_histories, self._journals))
         for row in tuple(self.saved_clusters):
-            last_state = await in_thread(partial(read_last_state, self._journal_of(row.saved_cluster)))
+            history = find_history(histories, parse_key(row.saved_cluster.addresses, row.saved_cluster.id))
+            last_state = None if history is None else await in_thread(partial(read_last_state, history.path))
             if row in self.saved_clusters:
                 row.show_last_state(last_state, time.time_ns())
 
     async def _read_recordings(self) -> None:
-        found = []
+        found = await in_thread(partial(read_histories, self._journals))
+        listed = {history.path for history in found}
         for recent in recent_recordings(self._settings):
             if not self.isVisible():
                 return  # a cluster is shown now, which needs the processor
-            if (recording := await in_thread(partial(read_recording, recent))) is not None:
+            if (
+                recent.path not in listed
+                and (recording := await in_thread(partial(read_recording, recent))) is not None
+            ):
                 found.append(recording)
+        found.sort(key=lambda recording: -recording.used_ns)
         if found == [row.recording for row in self.recordings]:
             return
         for row in self.recordings:
@@ -283,7 +289,7 @@ class StartPage(QWidget):
         for button in (*self._headline_buttons, self.example):
             button.set_font_size(13, MEDIUM)
             button.allow_shrinking(_BUTTON_PX)
-        head = make_label("Recordings", kind="heading")
+        head = make_label("Recent clusters and recordings", kind="heading")
         self._files_head.setLayout(hbox(head, None, self._open, margins=(OUTDENT, 20, PADDING, 0)))
         self._rows, self._files = vbox(gap=2), vbox()
         self._content.setLayout(vbox(self._rows, self._files_head, self._files, None, margins=(PADDING, 0, PADDING, 0)))

@@ -101,7 +101,7 @@ def test_a_new_file_is_readable_only_by_its_owner(tmp_path: Path) -> None:
         id=saved_clusters.new_id("Prod EU é"), name="Prod EU é", addresses=("::1",), colour="#C0392b"
     )
     saved_clusters.save(saved_cluster)
-    assert saved_cluster.id == "prod-eu-e"
+    assert saved_cluster.id.startswith("prod-eu-e-")
     assert saved_clusters.list() == (saved_cluster,)
     assert_mode(saved_clusters.path, 0o600)
     assert files_in(saved_clusters.path.parent) == ["profiles.toml"]
@@ -120,8 +120,8 @@ def test_concurrent_saves_lose_no_cluster(tmp_path: Path) -> None:
 
 def test_new_ids_are_unique(tmp_path: Path) -> None:
     saved_clusters = write(tmp_path, BY_HAND)
-    assert saved_clusters.new_id("Dev!") == "dev-2"
-    assert saved_clusters.new_id("日本") == "profile"
+    assert saved_clusters.new_id("Dev!") != saved_clusters.new_id("Dev!")  # also after one was deleted
+    assert saved_clusters.new_id("日本").startswith("profile-")
 
 
 def test_duplicate_names_are_rejected(tmp_path: Path) -> None:

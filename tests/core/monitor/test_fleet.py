@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster, is_same_cluster
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.rest import LoginAnswer
@@ -244,11 +244,3 @@ async def test_end_lets_a_closed_cluster_finish_its_recording(driver: FleetWitho
     driver.may_end.set()
     await asyncio.gather(closing, ending)
     assert driver.events == ["begin a", "end a"]
-
-
-def test_clusters_are_compared_by_profile_or_gateways() -> None:
-    bare, saved = config_of("a"), config_of("a", saved_id="prod")
-    assert is_same_cluster(bare, saved)
-    assert is_same_cluster(saved, replace(saved, addresses=config_of("b").addresses))
-    assert not is_same_cluster(saved, replace(saved, saved_id="prod-as-viewer"))
-    assert not is_same_cluster(bare, config_of("b"))

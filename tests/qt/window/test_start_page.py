@@ -11,9 +11,11 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
+from tests.support.helios_days import record_days
 from tests.support.recordings import journal
 from tests.support.waiting import until
 
@@ -98,7 +100,7 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
 
 @pytest.mark.slow
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
-    path = host.journal_of(PROD)
+    path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
     fake = await journal(path)
     await fake.monitor.close_recording()
@@ -141,3 +143,15 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     await until(lambda: bool(window.start_page.recordings))
     click(window.start_page.recordings[0])
     await until(lambda: host.recordings == [recorded.monitor.recording_path])
+
+
+async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWindow, host: FakeHost) -> None:
+    path = host.journals / "http-a-1.journal"
+    await record_days(path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    window.hide()
+    window.show()
+    await until(lambda: window.start_page.recordings and window.start_page.recordings[0].isVisible())
+    (row,) = window.start_page.recordings
+    assert row.accessibleName().startswith("a:1, History, ")
+    user.click(row)
+    await until(lambda: host.recordings == [path])

@@ -15,6 +15,7 @@ from tests.docs import performance
 from tests.e2e.nats.gateways import NATS_SERVER
 from tests.support.etcd.cluster import ETCD
 from tests.tools.benchmarks import (
+    bad_week,
     clusters,
     day,
     fleet,
@@ -26,7 +27,6 @@ from tests.tools.benchmarks import (
     recording,
     results,
     start,
-    timeline_filter,
     window,
 )
 from tests.tools.benchmarks.figure import Figure
@@ -67,7 +67,7 @@ BENCHMARKS: Final = {
     "logs": Benchmark(logs.measure, ("jq",)),
     "several-recorders": Benchmark(fleet.measure, ("etcd", "NATS")),
     "many-metrics": Benchmark(many_metrics.measure),
-    "browse-week": Benchmark(timeline_filter.measure, is_long=True),
+    "bad-week": Benchmark(bad_week.measure, is_long=True),
 }
 LINE: Final = "{:<17}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
 

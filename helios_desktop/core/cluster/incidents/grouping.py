@@ -29,6 +29,8 @@ from helios_desktop.core.model.timestamps import NS
 STANDING_NS: Final = 600 * NS
 """An older incident accepts no further members, so that a member that is down for days does not absorb later faults."""
 _MAX_OUTAGES: Final = 100
+_MANY_PARTS: Final = 32
+"""Spans and outages. An event has the whole incident, so beyond this, repeats get one only when it has doubled."""
 
 
 def update_incidents(
@@ -164,7 +166,9 @@ def _changes(before: Iterable[Incident], after: Iterable[Incident], observation:
 
 
 def _gist(incident: Incident) -> tuple[object, ...]:
-    """Return what needs an event when it changes. If recording stops, the last event is all that is known."""
+    """Return what needs an event when it changes. The last state of a run has the rest."""
+    if (parts := len(incident.spans) + len(incident.outages)) >= _MANY_PARTS:
+        return {(fault.cause, fault.node) for fault in incident.faults}, parts.bit_length(), incident.over_ns is None
     faults = [(fault.cause, fault.node, fault.is_probable, fault.ending) for fault in incident.faults]
     outages = [outage.ended_ns for outage in incident.outages]
     is_disturbed = incident.wrote and (incident.saw_outage or incident.unknown_s >= NOTICEABLE_S)

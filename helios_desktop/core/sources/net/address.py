@@ -3,6 +3,7 @@
 import ipaddress
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final, Literal
 from urllib.parse import urlsplit
@@ -98,6 +99,14 @@ class Address:
     def name(self) -> str:
         """Return `host:port` and the path prefix, which identify a gateway within its cluster."""
         return self.host_and_port + self.path
+
+    @property
+    def place(self) -> str:
+        """Return `name` in one spelling, so that addresses of the same server are equal."""
+        host = self.host if self.is_socket else self.host.lower().removesuffix(".")
+        with suppress(ValueError):
+            host = str(ipaddress.ip_address(host))
+        return f"{'localhost' if host in {'127.0.0.1', '::1'} else host}:{self.port}{self.path}"
 
     @property
     def is_loopback(self) -> bool:

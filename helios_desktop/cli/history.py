@@ -1,0 +1,56 @@
+"""Lets a command read what the window has recorded of a cluster, without a connection or a login."""
+
+import sys
+from contextlib import suppress
+from datetime import tzinfo
+from pathlib import Path
+
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.output import print_message
+from helios_desktop.cli.time_options import TimeRange
+from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.model.formatting import log_time_text
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.address import AddressError
+from helios_desktop.core.sources.registry import source_of_scheme
+
+
+def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
+    """Return the journal of a saved cluster or of addresses, and print where it ends. None if there is none."""
+    from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
+
+    key = histories.parse_key(*_addresses_and_id(name))
+    history = histories.find_history(histories.list_histories(journal_folder()), key)
+    if history is None or not history.last_ns:
+        return None
+    print_message(sys.stderr, f"reading the history of {name}, recorded until {log_time_text(history.last_ns, zone)}")
+    return history.path
+
+
+def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path | None:
+    """Return `history_of` a cluster; None also if `--since` asks for logs, which have no gaps.
+
+    Raises:
+        CommandError: The range is in the past of a Helios cluster that has no history.
+    """
+    texts, saved_id = _addresses_and_id(name)
+    try:
+        address = parse_addresses("\n".join(texts))[0]
+    except AddressError:
+        return None  # connecting says what is wrong with it
+    has_logs = address.is_ssh or (not saved_id and source_of_scheme(name) is not None)
+    if has_logs and bounds.since is not None and bounds.until is None:
+        return None
+    path = history_of(name, zone)
+    if path is None and address.is_helios and not bounds.is_open:
+        advice = "Check the name. The window records a cluster while it is open; to record from now on, use --for 60."
+        raise CommandError(ExitCode.FAILURE, f"There is no history of {name} on this machine. {advice}")
+    return path
+
+
+def _addresses_and_id(name: str) -> tuple[tuple[str, ...], str]:
+    with suppress(SavedClusterError):
+        if (saved := SavedClusters().get(name)) is not None:
+            return saved.addresses, saved.id
+    return (name,), ""

@@ -1,0 +1,136 @@
+"""Compares the first reports of a run with what the run before it saw last.
+
+What has changed in between gets the usual events, which say "by this time". A run begins with a tick that carries the
+earlier facts, so that a replay finds the same events.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.state import ClusterState, LastSeen, ObserverState
+from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, NodeRestarted
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.observation import MONITOR, Kind, Observation
+
+_SOURCE: Final = "last run"
+
+
+def last_seen_in(state: ClusterState) -> LastSeen | None:
+    """Return what the next run continues, given the last state of a run; None if nothing was ever reported."""
+    if not state.members:
+        return state.last_seen
+    pending = state.last_seen or LastSeen(0)
+    observers = state.observers.values()
+    seen = LastSeen(
+        at_ns=max((observer.report.reported_ns for observer in observers), default=state.now_ns),
+        members=pending.members or (() if _hides_members(state) else tuple(state.members)),
+        leader=pending.leader,
+        term=pending.term,
+        commit_index=pending.commit_index,
+        started_ns=_start_times(state),
+    )
+    if not state.leaderships:
+        return seen
+    last = state.leaderships[-1]
+    return replace(seen, leader=last.leader, term=last.term, commit_index=_commit_index(state))
+
+
+def first_tick(at_ns: int, seen: LastSeen) -> Observation:
+    """Return the observation with which a run continues an earlier one."""
+    return Observation(MONITOR, 0, at_ns, Kind.TICK, msgspec.json.encode(seen).decode(), _SOURCE)
+
+
+def compare_with_last_run(
+    state: ClusterState, events: Sequence[Event], observation: Observation
+) -> tuple[ClusterState, tuple[Event, ...]]:
+    """Add what has changed since the last run to the events of an observation. Each fact is compared once."""
+    is_tick, seen, found = observation.kind is Kind.TICK, state.last_seen, list[Event]()
+    if is_tick and observation.source == _SOURCE:
+        seen = _decode(observation)
+    if seen is None:
+        return state, tuple(events)
+    for event in events:
+        if isinstance(event.body, LeaderChange) and seen.leader is not None:
+            found += _first_leader(state, seen, event, event.body)
+            seen = replace(seen, leader=None)
+        else:
+            found.append(event)
+    if is_tick and seen.members and (lister := _trusted_lister(state)) is not None:
+        for change in _member_changes(state, seen):
+            event = inferred("peer_change", change.peer_id, change, observation, lister.report.last_report)
+            found.append(replace(event, after_ns=seen.at_ns))
+        seen = replace(seen, members=())
+    if is_tick and seen.started_ns:
+        started_ns = _start_times(state)
+        for node in sorted(seen.started_ns.keys() & started_ns.keys()):
+            if started_ns[node] > seen.at_ns:
+                body = NodeRestarted(node, seen.at_ns - seen.started_ns[node], state.now_ns - started_ns[node])
+                found.append(replace(inferred("node_restarted", node, body, observation, None), after_ns=seen.at_ns))
+        seen = replace(seen, started_ns={node: at for node, at in seen.started_ns.items() if node not in started_ns})
+    return replace(state, last_seen=seen if seen.leader or seen.members or seen.started_ns else None), tuple(found)
+
+
+def members_of_another_cluster(before: ClusterState, after: ClusterState) -> frozenset[str]:
+    """Return the members that the servers list now, if none of them was known; otherwise an empty set."""
+    listed = {
+        member.id
+        for observer in after.observers.values()
+        if observer.report.members is not None and not (observer.freshness.is_stale or observer.report.hides_members)
+        for member in observer.report.members.value
+    }
+    known = {*before.members, *before.role_spans, *(before.last_seen.members if before.last_seen else ())}
+    return frozenset(listed if known and known.isdisjoint(listed) and not _hides_members(before) else ())
+
+
+def _decode(observation: Observation) -> LastSeen | None:
+    try:
+        return msgspec.json.decode(observation.text, type=LastSeen)
+    except DECODE_ERRORS:
+        return None
+
+
+def _hides_members(state: ClusterState) -> bool:
+    return any(observer.report.hides_members for observer in state.observers.values())
+
+
+def _commit_index(state: ClusterState) -> int:
+    return max((node.commit_index or 0 for node in state.nodes.values()), default=0)
+
+
+def _start_times(state: ClusterState) -> dict[str, int]:
+    reports = (observer.report for observer in state.observers.values())
+    return {report.node: report.started_ns.value for report in reports if report.node and report.started_ns}
+
+
+def _first_leader(state: ClusterState, seen: LastSeen, event: Event, new: LeaderChange) -> Iterator[Event]:
+    if new.term and seen.term and new.term < seen.term:
+        # No election lowers the term (Raft paper, figure 2).
+        if (index := _commit_index(state)) < seen.commit_index:
+            body = ClusterReset(seen.term, new.term, seen.commit_index, index)
+            yield replace(inferred("cluster_reset", "", body, event.observation, None), after_ns=seen.at_ns)
+    elif event.after_ns is None and (new.new_leader != seen.leader or 0 < (seen.term or 0) < (new.term or 0)):
+        event = replace(event, body=replace(new, old_leader=seen.leader), evidence=(event.observation,))
+    yield event
+
+
+def _trusted_lister(state: ClusterState) -> ObserverState | None:
+    """Return the leader's observer, or another one once the leader had time to report: its list may lag behind."""
+    if state.members and not _hides_members(state):
+        for observer in state.observers.values():
+            waited_ns = state.now_ns - (observer.freshness.steady_ns or state.now_ns)
+            is_trusted = observer.node == state.health.leader or waited_ns >= observer.capabilities.status_period_ns
+            if is_trusted and observer.report.members is not None:
+                return observer
+    return None
+
+
+def _member_changes(state: ClusterState, seen: LastSeen) -> Iterator[PeerChange]:
+    reported = {change.node for change in state.changes if change.kind in {"added", "removed"}}
+    for node in sorted((state.members.keys() ^ seen.members) - reported):
+        member = state.members.get(node)
+        yield PeerChange(node, "removed") if member is None else PeerChange(node, "added", member.address or None)

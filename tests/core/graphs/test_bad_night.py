@@ -1,0 +1,26 @@
+"""Many elections in a row stay cheap, and can be seen."""
+
+from pathlib import Path
+
+from helios_desktop.core.graphs.lanes import crowded_elections, leader_lane
+from helios_desktop.core.graphs.query import read_periods
+from helios_desktop.core.graphs.samples import merged_spans
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.timeline import read_timeline
+from tests.support.helios_days import record_days
+
+
+async def test_repeats_add_few_versions_of_their_incident_and_all_are_counted(tmp_path: Path) -> None:
+    await record_days(tmp_path / "night", 1_800_000_000, 1_010, lambda _second: "elections")
+    with JournalReader(tmp_path / "night") as reader:
+        assert len(reader.select("SELECT id FROM event WHERE type LIKE 'incident%'")) < 20
+        (incident,) = read_timeline(reader).incidents()
+        leads = leader_lane(read_periods(reader, 0, LAST), 0)
+    assert (incident.faults[0].detail, len(incident.outages)) == ("50 elections", 50)
+    assert [group.number for group in crowded_elections(leads, 21 * NS)] == [50]
+    assert crowded_elections(leads, 19 * NS) == []
+
+
+def test_spans_that_would_be_drawn_over_each_other_are_merged() -> None:
+    assert merged_spans([(20, 30), (0, 1), (2, 2), (21, 22), (9, 8)], 3) == [(0, 5), (20, 30)]

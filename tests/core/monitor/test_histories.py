@@ -1,0 +1,147 @@
+"""Which history a cluster continues, what a new run says about the time in between, and retention."""
+
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.cli.exit_codes import CommandError
+from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState, LastSeen
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.histories import apply_retention, choose_history, list_histories, parse_key
+from helios_desktop.core.system.files import WriterLock
+from tests.support.command_line import run
+from tests.support.guide_server import EXAMPLES, message_text
+from tests.support.helios_days import NODES, record_days
+from tests.support.timelines import followed, rows_of
+
+NOW_S = 1_800_000_000
+DAY_S = 86_400
+
+
+async def record(path: Path, addresses: str = "localhost:1", end_s: int = NOW_S, length_s: int = 20) -> Path:
+    await record_days(path, end_s, length_s, lambda second: "errors" if second == 9 else "calm", addresses)
+    return path
+
+
+@pytest.mark.parametrize(
+    ("addresses", "saved_id", "members", "expected"),
+    [
+        ("127.0.0.1:1", "", (), "unnamed"),
+        ("ws://[0::1]:1", "", (), "unnamed"),
+        ("c:3,https://B.example.:2", "", (), "unnamed"),
+        ("localhost:1", "just-named", (), "unnamed"),
+        ("localhost:1", "", ("node3", "node9"), "unnamed"),
+        ("localhost:1", "", ("stage1",), "unnamed_2"),
+        ("localhost:2", "", (), "unnamed_2"),
+        ("127.0.0.2:1", "", (), "unnamed_2"),
+        ("localhost:1/east", "", (), "unnamed_2"),
+        ("prod:1", "", (), "profile-prod"),
+        ("localhost:1", "prod", (), "profile-prod"),
+        ("prod:1", "prod-after-deleting", (), "unnamed_2"),
+    ],
+)
+async def test_history_is_found(
+    tmp_path: Path, addresses: str, saved_id: str, members: tuple[str, ...], expected: str
+) -> None:
+    default = await record(tmp_path / "unnamed.journal", "localhost:1,b.example:2")
+    await record(tmp_path / "profile-prod.journal", "prod:1", NOW_S - DAY_S)
+    for name in ("demo-1", "a-damaged-20261229T101010"):
+        shutil.copy(default, tmp_path / f"{name}.journal")
+    assert choose_history(parse_key([addresses], saved_id), default, members).path.stem == expected
+
+
+def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
+    at_ns = NOW_S * NS
+    seen = LastSeen(at_ns - DAY_S * NS, NODES, "node1", 5, 1_000, {"node1": at_ns - 90 * 3_600 * NS})
+    texts = message_text("status", EXAMPLES["status"] | status), message_text("uptime", {"current_uptime": uptime})
+    return [
+        first_tick(at_ns, seen),
+        connection_observation("a", 1, at_ns, ConnectionChange(Phase.LIVE)),
+        *(Observation("a", 1, at_ns, Kind.FRAME, text) for text in texts),
+        *(tick(at_ns + second * NS) for second in range(1, 7)),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("observations", "expected"),
+    [
+        (next_morning(), []),
+        (next_morning(term=9), ["node1 became leader, term 9 (by this time)"]),
+        (next_morning(term=6, state="Follower", leader="node2"), ["node2 became leader, term 6 (by this time)"]),
+        (
+            next_morning(peers=["node2", "node4"]),
+            ["node3 was removed from the cluster (by this time)", "node4 was added to the cluster (by this time)"],
+        ),
+        (next_morning("2h"), ["node1 restarted 2 h earlier, after an uptime of 2 d 18 h"]),
+        (
+            next_morning(term=2, commit_index=9, last_applied=9),
+            [
+                (
+                    "This may be another cluster, or a restored one: "
+                    "the term fell from 5 to 2, and the commit index from 1000 to 9."
+                )
+            ],
+        ),
+    ],
+)
+def test_changes_since_the_last_run_get_rows(observations: list[Observation], expected: list[str]) -> None:
+    rows = rows_of(followed(observations))
+    assert [row.text.replace("\xa0", " ") for row in rows if row.type != "start"] == expected
+
+
+def test_run_that_never_connects_passes_on_what_was_seen() -> None:
+    seen = LastSeen(1, NODES, "node1", 5)
+    assert last_seen_in(fold(ClusterState(), first_tick(NS, seen))[0]) == seen
+
+
+async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
+    old_s = NOW_S - 10 * DAY_S
+    for name in ("old", "noted", "open", "mixed"):
+        await record(tmp_path / f"{name}.journal", end_s=old_s)
+    add_note(tmp_path / "noted.journal", new_note("keep this", old_s * NS, old_s * NS))
+
+    def ages_in_days() -> dict[str, int]:
+        apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+        return {history.path.stem: (NOW_S - history.first_ns // NS) // DAY_S for history in list_histories(tmp_path)}
+
+    assert ages_in_days() == {"old": 10, "noted": 10, "open": 10, "mixed": 10}  # the clock may be wrong
+    await record(tmp_path / "mixed.journal", length_s=3_700)
+    lock = WriterLock(tmp_path / "open.journal")
+    assert lock.acquire()
+    assert ages_in_days() == {"noted": 10, "open": 10, "mixed": 0}
+    lock.release()
+
+
+@pytest.mark.parametrize("name", ["prod", "http://127.0.0.1:1"])
+async def test_commands_read_the_history_of_a_cluster_that_is_down(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for kind in ("CONFIG", "DATA"):
+        monkeypatch.setenv(f"XDG_{kind}_HOME", str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    export = ["export", name, "--since", "12h", "--out", "night.csv"]
+    with pytest.raises(CommandError, match=f"There is no history of {name}"):
+        await run(export, {})
+    for hours_ago in (13, 11):
+        await record(journal_folder() / "profile-p.journal", end_s=int(time.time()) - hours_ago * 3_600)
+    for command in (export, ["report", name, "--out", "r.html"], ["incidents", name, "--since", "12h"], ["info", name]):
+        assert await run(command, {}) == 0
+        assert f"reading the history of {name}" in capsys.readouterr().err
+    assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1

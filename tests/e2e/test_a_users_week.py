@@ -1,0 +1,308 @@
+"""A user's week: the program without its window, over real sockets, against servers that know only the guide.
+
+Each message is in the right cluster's timeline and export exactly once, or lies in a gap that both name, or is older
+than the retention. Each election and change of membership that can be known has one row.
+"""
+
+import asyncio
+import json
+import math
+import shutil
+import sqlite3
+import time
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, closing
+from dataclasses import dataclass, field
+from functools import partial, wraps
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+from unittest.mock import Mock, patch
+
+import pytest
+from hypothesis import Phase, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
+from helios_desktop.core.monitor.histories import apply_retention
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.core.timeline.timeline import read_timeline
+from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.timelines import rows_of
+from tests.support.waiting import until
+
+KEEP_S: Final = DAY_S
+GAPS: Final = {"no_data", "monitor_suspended", "connection_lost", "connection_failed"}
+MEANWHILE: Final = st.sets(st.sampled_from(["election", "member", "other cluster"]))
+GATEWAYS: Final = st.sampled_from([(0, 1), (1, 0), (0,), (1,)])
+
+
+@dataclass
+class _Cluster:
+    """What a cluster is, and what must be known of it.
+
+    Attributes:
+        sent: When each message was sent, by words that only its row has.
+        changes: The same for elections and new members, with the time by which the monitor could see them.
+        seen: The words for its term and members when the monitor last saw it.
+    """
+
+    members: list[str]
+    term: int = 100
+    sent: dict[str, int] = field(default_factory=dict)
+    changes: dict[str, int] = field(default_factory=dict)
+    seen: set[str] = field(default_factory=set)
+    seen_ns: int = 0
+    gateways: set[int] = field(default_factory=set)
+
+    @property
+    def leader(self) -> str:
+        return self.members[self.term % 2]
+
+    def status(self, gateway: int) -> dict[str, object]:
+        node = self.members[gateway]
+        role = {"node_id": node, "state": "Leader" if node == self.leader else "Follower", "leader": self.leader}
+        peers = [other for other in self.members if other != node]
+        return role | {"term": self.term, "commit_index": 7, "last_applied": 7, "peers": peers}
+
+
+def step(action: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
+    """Run a rule on the loop. After it, the program is connected again, gets more messages, and is checked."""
+
+    @wraps(action)
+    def run(self: "_Week", **arguments: object) -> None:
+        self.runner.run(action(self, **arguments))
+        self.runner.run(self.settle())
+        self.check()
+
+    return run
+
+
+class _Week(RuleBasedStateMachine):
+    def __init__(self) -> None:
+        super().__init__()
+        self.runner, self.stack = asyncio.Runner(), AsyncExitStack()
+        self.folder = Path(self.stack.enter_context(TemporaryDirectory()), "journals")
+        self.shift_ns = time.time_ns() - time.monotonic_ns() - round(60 * DAY_S * NS)
+        self.stack.enter_context(patch("helios_desktop.core.monitor.clock.elapsed_ns", self.now_ns))
+        self.cluster, self.other = (_Cluster([f"{name}{number}" for number in range(3)]) for name in ("prod", "stage"))
+        self.servers: list[GuideServer] = []
+        self.gateways: tuple[int, ...] = (0, 1)
+        self.host, self.name, self.credentials = "127.0.0.1", "", Credentials(USERNAME, PASSWORD)
+        self.numbers, self.deleted_until_ns = count(10_000), 0
+        self.fleet = Fleet(self.watch, Mock())
+
+    def teardown(self) -> None:
+        with self.runner:
+            self.runner.run(self.fleet.end())
+            self.runner.run(self.stack.aclose())
+
+    def now_ns(self) -> int:
+        return time.monotonic_ns() + self.shift_ns
+
+    async def watch(self, config: ClusterConfig, on_monitor: OnMonitor, on_message: OnMessage) -> None:
+        await watch(config, self.folder, self.now_ns, on_monitor, on_message, lambda: RetentionLimits(age_s=math.inf))
+
+    @property
+    def monitor(self) -> Monitor:
+        (opened,) = self.fleet.opened
+        assert opened.monitor is not None
+        assert not opened.message
+        return opened.monitor
+
+    # What the user does, and what happens
+
+    @initialize()
+    @step
+    async def start(self) -> None:
+        self.servers = [await self.stack.enter_async_context(guide_server()) for _ in range(2)]
+        await self.change(set())
+        await self.connect()
+
+    @rule(hours=st.sampled_from([0, 14]), meanwhile=MEANWHILE, crashes=st.booleans(), expires=st.booleans())
+    @step
+    async def restart(self, hours: int, meanwhile: set[str], crashes: bool, expires: bool) -> None:
+        journal, unended = self.journal, self.folder.with_name("unended")
+        with closing(sqlite3.connect(journal)) as source, closing(sqlite3.connect(unended)) as target:
+            source.backup(target)
+        await self.fleet.end()
+        if crashes:
+            shutil.copy(unended, journal)
+        await self.stay_away(hours, meanwhile)
+        if expires:
+            apply_retention(self.folder, self.now_ns(), KEEP_S)
+            self.deleted_until_ns = self.now_ns() - round(KEEP_S * NS)
+        self.fleet = Fleet(self.watch, Mock())
+        await self.connect()
+
+    @rule(hours=st.sampled_from([0, 14]), meanwhile=MEANWHILE)
+    @step
+    async def lose_connections(self, hours: int, meanwhile: set[str]) -> None:
+        """A proxy answers with errors, and the laptop may sleep meanwhile."""
+        for server in self.servers:
+            await server.stop()
+        await until(lambda: not self.connected())
+        await self.stay_away(hours, meanwhile)
+        for server in self.servers:
+            server.is_running = True
+        self.monitor.reconnect_now()
+
+    @rule(name=st.sampled_from(["prod", "Production"]))
+    @step
+    async def give_name(self, name: str) -> None:
+        self.name = name
+        await self.connect()
+
+    @rule(gateways=GATEWAYS, host=st.sampled_from(["127.0.0.1", "localhost"]))
+    @step
+    async def edit_addresses(self, gateways: tuple[int, ...], host: str) -> None:
+        # Without a name, a common address is all that leads to a history.
+        if all(not cluster.gateways or cluster.gateways & {*gateways} for cluster in (self.cluster, self.other)):
+            only_adds, monitor = host == self.host and {*self.gateways} <= {*gateways}, self.monitor
+            self.gateways, self.host = gateways, host
+            await self.connect()
+            assert self.monitor is monitor or not only_adds, "adding a gateway has made a gap"
+
+    @rule()
+    @step
+    async def sign_in(self) -> None:
+        token = f"token-{next(self.numbers)}"
+        for server in self.servers:
+            server.tokens.append(token)
+        self.credentials = Credentials(USERNAME, PASSWORD, token)
+        await self.connect()
+
+    @rule()
+    @step
+    async def turn_snapshots_off_and_on(self) -> None:
+        monitor, topics = self.monitor, self.monitor.topics
+        monitor.subscribe(topics - {Topic.SNAPSHOT})
+        await until(lambda: any(span.until_ns is None for span in monitor.state.off_spans))
+        await until(partial(self.sends_snapshots, is_on=False))
+        await self.send_messages()
+        monitor.subscribe(topics)
+        await until(partial(self.sends_snapshots, is_on=True))
+
+    @precondition(lambda self: len(self.cluster.members) < 9)
+    @rule(what=st.sampled_from(["election", "member"]))
+    @step
+    async def change_while_watched(self, what: str) -> None:
+        await self.change({what})
+
+    # Their parts
+
+    @property
+    def journal(self) -> Path:
+        assert self.monitor.recording_path is not None
+        return self.monitor.recording_path
+
+    def connected(self) -> int:
+        observers = self.monitor.state.observers.values()
+        return sum(observer.connection.phase in RECEIVING and not observer.freshness.is_stale for observer in observers)
+
+    def sends_snapshots(self, *, is_on: bool) -> bool:
+        asked = (self.servers[gateway].subscriptions for gateway in self.gateways)
+        return all((not own or own[-1][1]["snapshot"]) is is_on for own in asked)
+
+    async def connect(self) -> None:
+        urls = ",".join(self.servers[gateway].url.replace("127.0.0.1", self.host) for gateway in self.gateways)
+        config = ClusterConfig(self.name or urls, parse_addresses(urls), self.credentials, saved_id=self.name and "id")
+        await self.fleet.open(config)
+
+    async def stay_away(self, hours: int, meanwhile: set[str]) -> None:
+        await self.change(meanwhile)
+        await self.send_messages()
+        self.shift_ns += hours * 3_600 * NS
+
+    async def change(self, what: set[str]) -> None:
+        if "other cluster" in what:
+            self.cluster, self.other = self.other, self.cluster
+        cluster = self.cluster
+        cluster.term += "election" in what
+        if "member" in what:
+            cluster.members.append(f"new{next(self.numbers)}")
+        for gateway, server in enumerate(self.servers):
+            server.status = cluster.status(gateway)
+        if "election" in what:
+            elected = {"old_state": "Candidate", "new_state": "Leader", "term": cluster.term}
+            await self.servers[cluster.term % 2].push("state_change", elected)
+        if "member" in what:
+            await self.servers[0].push("peer_change", {"event_type": "added", "peer_id": cluster.members[-1]})
+
+    async def send_messages(self) -> str:
+        """Send a snapshot and an error, and return the text of the error."""
+        server, number = self.servers[self.gateways[0]], next(self.numbers)
+        if self.cluster.seen:
+            self.cluster.sent |= dict.fromkeys((f"index {number}", f"failure {number}"), self.now_ns())
+        await server.push("snapshot", {"index": number, "term": self.cluster.term})
+        await server.push("error", {"error": f"failure {number}"})
+        return f"failure {number}"
+
+    def knows_cluster(self) -> bool:
+        state, cluster = self.monitor.state, self.cluster
+        is_current = (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
+        is_compared = state.last_seen is None and {*cluster.members} <= state.members.keys()
+        return is_current and is_compared and self.connected() == len(self.gateways)
+
+    async def settle(self) -> None:
+        cluster, begun_ns = self.cluster, self.now_ns()
+        await until(self.knows_cluster)
+        facts = {f"became leader, term {cluster.term}", *(f"{node} was added" for node in cluster.members)}
+        if cluster.seen and self.deleted_until_ns < cluster.seen_ns:
+            cluster.changes |= dict.fromkeys(facts - cluster.seen, begun_ns)
+        cluster.seen, cluster.seen_ns = facts, self.now_ns()
+        cluster.gateways.update(self.gateways)
+        text = await self.send_messages()
+        await until(lambda: any(text in event.observation.text for event in self.monitor.log.events(0)))
+        await self.monitor.flush_recording()
+
+    def check(self) -> None:
+        with JournalReader(self.journal) as reader:
+            rows = rows_of(read_timeline(reader))
+        assert Counter(self.exported()) == Counter(plain_numbers(row.text) for row in rows)
+        assert not [row.text for row in rows for words in self.other.sent if words in row.text]
+        known_since_ns = self.deleted_until_ns and max(self.deleted_until_ns, rows[0].at_ns)
+        for words, at_ns in self.cluster.sent.items():
+            times = sum(words in row.text for row in rows)
+            is_excused = at_ns < known_since_ns or is_in_gap(rows, words, at_ns)
+            assert times == 1 or (times == 0 and is_excused), (words, [row.text for row in rows])
+        changes = [row.text for row in rows if row.kind in {RowKind.ELECTIONS, RowKind.MEMBERSHIP}]
+        for words, at_ns in self.cluster.changes.items():
+            assert at_ns < self.deleted_until_ns or sum(words in text for text in changes) == 1, (words, changes)
+
+    def exported(self) -> list[str]:
+        path, request = self.folder.with_name("rows.jsonl"), ExportRequest(Format.EVENTS, self.now_ns())
+        write_export(path, EventSource(self.journal), request, progress=Mock(), is_cancelled=bool)
+        return [line["summary"] for line in map(json.loads, path.read_text("utf-8").splitlines()) if "kind" in line]
+
+
+def is_in_gap(rows: list[Row], words: str, at_ns: int) -> bool:
+    toggles = [row.text for row in rows if row.type == "subscription" and row.at_ns <= at_ns]
+    is_off = words.startswith("index") and any("off" in text for text in toggles[-1:])
+    return is_off or any(row.type in GAPS and row.at_ns <= at_ns <= row.until_ns for row in rows)
+
+
+@pytest.mark.slow
+def test_nothing_is_lost_or_mixed_up_in_a_week() -> None:
+    few = settings(max_examples=settings().max_examples // 10, stateful_step_count=12, phases=[Phase.generate])
+    # A thread of its own, because pytest-asyncio owns the event loop of this one.
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(run_state_machine_as_test, _Week, settings=few).result()

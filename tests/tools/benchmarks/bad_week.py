@@ -1,0 +1,175 @@
+"""A live window on a bad week of Helios: a night with an error every second, and one with an election every 20 s."""
+
+import asyncio
+import json
+import os
+import shutil
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Generator, Iterator
+from functools import partial
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QTimer
+
+from helios_desktop.cli.main import main
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.system.files import size_of
+from helios_desktop.core.system.process import tune
+from helios_desktop.core.timeline.row import Query, RowKind
+from helios_desktop.plugins import register_plugins
+from helios_desktop.qt.app import desktop
+from helios_desktop.qt.graphs.time_range import LENGTHS_S
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.support.guide_server import guide_server
+from tests.support.helios_days import Mood, record_days
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.process import ROOT
+
+CHIPS: Final = (RowKind.ELECTIONS, RowKind.ERRORS)
+WORDS: Final = ("leader", "failed", "absent", "")
+_IDLE_S: Final = "HELIOS_BENCH_IDLE_S"
+_TICK_MS: Final = 10
+_Steps = Generator[int, None, float]
+"""Yields for how many milliseconds the event loop shall run, and returns a figure."""
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Return the figures of the window, of the export and of the disk. All times but the pause are processor time."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        asyncio.run(record(folder, hour_s=10 if is_tiny else 3_600))
+        return figures(folder, idle_s=1 if is_tiny else 20)
+
+
+async def record(folder: Path, hour_s: int) -> None:
+    """Record five calm days as `calm`, the same with two bad days after them as `week`, and two single hours."""
+
+    def mood_at(second: int) -> Mood:
+        hour = second // hour_s
+        return "errors" if 15 <= hour < 23 else "elections" if 39 <= hour < 47 else "calm"
+
+    now_s = int(time.time())
+    await record_days(folder / "calm", now_s - 48 * hour_s, 119 * hour_s, lambda _second: "calm")
+    shutil.copy(folder / "calm", folder / "week")
+    await record_days(folder / "week", now_s, 48 * hour_s, mood_at)
+    await record_days(folder / "calm hour", now_s, hour_s, lambda _second: "calm")
+    await record_days(folder / "bad hour", now_s, hour_s, lambda _second: "elections")
+
+
+def figures(folder: Path, idle_s: int) -> list[Figure]:
+    """Measure with the journals that `record` has written."""
+    empty = Peer("a start with an empty journal", asyncio.run(_run_window(None, 0))["start"])
+    used = asyncio.run(_run_window(folder / "week", idle_s))
+    calm_rows = Peer("its calm days", _export_us(folder / "calm"))
+    calm_hour = Peer("a calm hour", size_of(folder / "calm hour") / 1e6)
+    return [
+        Figure("a bad week: start, until the first rows", used["start"], "s", most=1.5, peer=empty),
+        *(
+            Figure(f"a bad week: the slowest {what}", used[what], "s", most=0.5, peer=empty)
+            for what in ("word", "chip", "range")
+        ),
+        Figure("the longest pause of the window meanwhile", used["pause"] * 1_000, "ms", most=100),
+        Figure("idle, with the bad night in view", used["idle"] * 100, "% of a core", most=5),
+        Figure("a bad week: the default export, per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
+        Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=5, peer=calm_hour),
+    ]
+
+
+def _export_us(journal: Path) -> float:
+    begun_s, request = time.process_time(), ExportRequest(Format.EVENTS, time.time_ns(), Query(), None)
+    count = write_export(
+        journal.with_suffix(".jsonl"), EventSource(journal), request, progress=lambda _share: None, is_cancelled=bool
+    ).count
+    return (time.process_time() - begun_s) / count * 1e6
+
+
+async def _run_window(journal: Path | None, idle_s: int) -> dict[str, float]:
+    async with guide_server() as server:
+        server.has_login = False
+        with tempfile.TemporaryDirectory() as home:
+            _save_cluster(Path(home, "helios-desktop"), server.url, journal)
+            own = os.environ | {"XDG_DATA_HOME": home, "XDG_CONFIG_HOME": home, _IDLE_S: str(idle_s)}
+            command = sys.executable, "-m", __name__, "prod"
+            window = await asyncio.create_subprocess_exec(*command, cwd=ROOT, env=own, stdout=asyncio.subprocess.PIPE)
+            return dict(json.loads((await window.communicate())[0]))
+
+
+def _save_cluster(folder: Path, url: str, journal: Path | None) -> None:
+    (folder / "journals").mkdir(parents=True)
+    SavedClusters(folder).save(SavedCluster(id="prod", name="prod", addresses=(url,)))
+    if journal is not None:
+        shutil.copy(journal, folder / "journals" / "profile-prod.journal")
+
+
+def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
+    """Return the processor time of all threads until the program is idle again."""
+    begun_s, is_busy = time.process_time(), True
+    act()
+    while is_busy or window.panels.timeline.is_loading or window.panels.charts.is_loading:
+        last_s = time.process_time()
+        yield 250
+        is_busy = time.process_time() - last_s > 0.1
+    return time.process_time() - begun_s
+
+
+def _slowest_s(window: MainWindow, acts: Iterator[Callable[[], object]]) -> _Steps:
+    slowest_s = 0.0
+    for act in acts:
+        slowest_s = max(slowest_s, (yield from _cost_s(window, act)))
+    return slowest_s
+
+
+def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
+    """Act as a user, and print the figures as JSON. Without `idle_s`, only the start is measured."""
+    header, time_range, ticks = window.panels.timeline.header, window.panels.charts.range, list[float]()
+
+    def search(word: str) -> None:
+        header.search.setText(word)
+        user.press(window, "Return")
+
+    window.resize(1_280, 800)
+    while not window.panels.timeline.page.rows:
+        yield _TICK_MS
+    yield from _cost_s(window, lambda: None)
+    used = {"start": time.process_time()}
+    if idle_s:
+        timer = QTimer(window, interval=_TICK_MS)
+        timer.timeout.connect(lambda: ticks.append(time.perf_counter()))
+        timer.start()
+        clicks = (partial(user.click, header.chips.buttons[kind]) for kind in CHIPS for _on_and_off in range(2))
+        used["chip"] = yield from _slowest_s(window, clicks)
+        user.click(header.search_button)
+        used["word"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
+        used["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
+        timer.stop()
+        used["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
+        begun_s = time.process_time()
+        yield idle_s * 1_000
+        used["idle"] = (time.process_time() - begun_s) / idle_s
+    print(json.dumps(used))
+
+
+def _drive(window: MainWindow, steps: Iterator[int]) -> None:
+    wait_ms = None
+    try:
+        wait_ms = next(steps, None)
+    finally:
+        if wait_ms is None:
+            window.close()
+        else:
+            QTimer.singleShot(wait_ms, partial(_drive, window, steps))
+
+
+if __name__ == "__main__":
+    register_plugins()
+    tune()
+    desktop.run = partial(desktop.run, opened=lambda window: _drive(window, _use(window, int(os.environ[_IDLE_S]))))
+    sys.exit(main(sys.argv[1:]))
