@@ -73,7 +73,6 @@ def create_app(
     fault_routes: FaultRoutes | None,
     client_limits: ClientLimits,
     health: HealthRoutes | None = None,
-    is_deflating: bool = False,
     hubs: Mapping[str, Hub] = _NO_HUBS,
     paths: Mapping[str, str] = _NO_PATHS,
 ) -> web.Application:
@@ -100,7 +99,7 @@ def create_app(
         if hub.cluster.admin is not None:
             AdminRoutes(hub.cluster, hub.cluster.admin, auth, access, node).add_to(router)
         RecordingRoute(hub.cluster, auth, access, recording_queue).add_to(router)
-        SocketRoute(hub, auth, access, client_limits, node, is_deflating=is_deflating).add_to(router)
+        SocketRoute(hub, auth, access, client_limits, node).add_to(router)
         ApiDocuments(is_simulated=hub.cluster.is_simulated).add_to(router)
 
     add_routes(app.router, hub)
@@ -174,6 +173,8 @@ async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
         return await handler(request)
     except web.HTTPException as error:
         response = http_protocol.text(error.status, _ERROR_TEXTS.get(error.status, error.reason))
+        if error.status == 405:
+            response.headers[hdrs.ALLOW] = error.headers[hdrs.ALLOW]
         if error.status == 415:
             response.headers[hdrs.ACCEPT_ENCODING] = "identity"
         if error.status in {400, 408, 413, 415}:
@@ -207,7 +208,6 @@ class GatewayOptions:
     node:         the node whose data the port serves; "" for the main node of the cluster; None opens one port per node
                   of a simulated cluster, with consecutive numbers from `port`
     rules:        the access rules at the start; the current ones are in `Gateway.access`
-    is_deflating: compress long messages for clients that offer permessage-deflate
     tls:          None serves unencrypted HTTP
     """
 
@@ -218,7 +218,6 @@ class GatewayOptions:
     rules: AccessRules = field(default_factory=AccessRules)
     limits: Limits = field(default_factory=Limits)
     lifetimes: TokenLifetimes = field(default_factory=TokenLifetimes)
-    is_deflating: bool = False
     tls: ssl.SSLContext | None = field(default=None, repr=False)
     now_ns: Callable[[], int] = time.time_ns
 
@@ -364,7 +363,6 @@ class Gateway:
                 fault_routes=self._fault_routes,
                 client_limits=self.client_limits,
                 health=self._health_routes,
-                is_deflating=options.is_deflating,
             )
             self.ports[node] = Port(
                 app,

@@ -306,6 +306,8 @@ async def _open_workload(config: Config, secrets: Mapping[str, str], access: Sou
 
 
 def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certificates | None) -> GatewayOptions:
+    if config.websocket.deflate:
+        _log.warning("[websocket] deflate has no effect any more, since messages are not compressed: remove it")
     server = config.server
     return GatewayOptions(
         accounts,
@@ -315,7 +317,6 @@ def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certi
         rules=access_rules(config, read_metrics_token(config.access.metrics_token_file)),
         limits=config.limits,
         lifetimes=config.tokens,
-        is_deflating=config.websocket.deflate,
         tls=None if certificates is None else certificates.context,
     )
 

@@ -50,11 +50,11 @@ def test_only_one_function_makes_grpc_calls() -> None:
 
 
 def test_only_http_request_to_etcd_is_for_its_metrics() -> None:
-    assert {name for name in files_with(r"(import|from) aiohttp|HttpClient|urlopen") if name.startswith(ETCD)} == {
-        f"{ETCD}/scraper.py"
-    }
-    sent = calls_of(SOURCES[f"{ETCD}/scraper.py"], "request", "get", "post", "put", "patch", "delete")
-    assert [call for call in sent if ".headers." not in call] == ["http.get('/metrics', allow_redirects=False)"]
+    assert {
+        name for name in files_with(r"(import|from) (aiohttp|h11)|HttpClient|urlopen") if name.startswith(ETCD)
+    } == {f"{ETCD}/scraper.py"}
+    sent = calls_of(SOURCES[f"{ETCD}/scraper.py"], "Request")
+    assert sent == ["h11.Request(method='GET', target='/metrics', headers=asked)"]
     assert files_with(r"/v[23]/") == {f"{ETCD}/responses.py"}  # the names of observations
 
 

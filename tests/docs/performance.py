@@ -46,8 +46,8 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 {methods}
 """
 METHODS: Final = {
-    "fan-out": "Processor time of the server per delivered message, compared with aiohttp's `send_str`.",
-    "slow-client": "A burst to many clients; deliveries to the others while one client never reads.",
+    "fan-out": "Processor time of the server per delivery, one message at a time. The peer is a loop of `send_str`.",
+    "slow-client": "Ten messages per second to many clients, beside one whose buffers and queue are full.",
     "busy-window": "The window under load for ten seconds, with all panels visible and everything recorded.",
     "start": (
         "The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it "

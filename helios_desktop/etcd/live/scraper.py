@@ -3,18 +3,19 @@
 import asyncio
 import logging
 import time
-from typing import Any, Final, NamedTuple
+import zlib
+from contextlib import suppress
+from typing import Final, NamedTuple, cast
 
-import aiohttp
-from aiohttp import hdrs
-from aiohttp.client_proto import ResponseHandler
+import h11
 
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.net.http import parse_date, read_whole_body
+from helios_desktop.core.sources.net.http import parse_date
 from helios_desktop.core.system.timeouts import patient_timeout
-from helios_desktop.etcd.live.metrics import MAX_LINES, Metrics, read_metrics
+from helios_desktop.etcd.live.metrics import Metrics, read_metrics
 from helios_desktop.etcd.live.routes.route import Route
 
 METRICS_TIMEOUT_S: Final = 3.0
@@ -23,9 +24,10 @@ KEPT_STREAM_TIMEOUT_S: Final = 600.0
 MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
 """Before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
-_MAX_RESPONSES: Final = 4
-"""To one request, with the interim ones."""
-_SLICE_BYTES: Final = 8 * 1024
+_TOO_BIG: Final = Failure(Cause.MESSAGE_TOO_BIG, f"/metrics: more than {size_text(MAX_METRICS_BYTES)}")
+_MAX_PARTS: Final = 4_096
+"""Of one response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
+_GZIP: Final = 16 + zlib.MAX_WBITS
 
 _log = logging.getLogger(__name__)
 
@@ -42,42 +44,72 @@ class MetricsResponse(NamedTuple):
     time_s: int | None
 
 
-class _Handler(ResponseHandler):
-    """Limits what arrives from one request to the next, also what is not a body, and what was not requested."""
+class _Connection(asyncio.Protocol):
+    """HTTP/1.1 on a stream of a route. aiohttp has no public way to use a stream that it has not opened itself."""
 
-    _bytes = _lines = _responses = 0
+    def __init__(self) -> None:
+        self._http = h11.Connection(h11.CLIENT)
+        self._transport: asyncio.Transport | None = None
+        self._has_data = asyncio.Event()
+        self._bytes = 0  # since the last request, also those that are no body, or were not requested
 
-    def set_response_params(self, **params: Any) -> None:
-        self._bytes = self._lines = self._responses = 0
-        super().set_response_params(**params)
+    @property
+    def is_idle(self) -> bool:
+        return self._transport is not None and self._http.our_state is h11.IDLE and not self._http.trailing_data[0]
 
-    def feed_data(self, *response: Any) -> None:
-        self._responses += 1
-        super().feed_data(*response)
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        # In slices, because thousands of tiny chunks or responses take long. Without data, aiohttp resumes inflating.
-        for at in range(0, len(data) or 1, _SLICE_BYTES):
-            part = data[at : at + _SLICE_BYTES]
-            self._bytes += len(part)
-            self._lines += part.count(b"\n")
-            if self._bytes > 2 * MAX_METRICS_BYTES or self._lines > MAX_LINES or self._responses > _MAX_RESPONSES:
-                if self.transport is not None:
-                    self.transport.abort()
-                return
-            super().data_received(part)
+        self._bytes += len(data)
+        if self._bytes > 2 * MAX_METRICS_BYTES:
+            self.close()
+        elif data and self._transport is not None:
+            self._http.receive_data(data)
+            self._has_data.set()
+
+    def connection_lost(self, _error: Exception | None) -> None:
+        self._transport = None
+        self._http.receive_data(b"")
+        self._has_data.set()
+
+    def close(self) -> None:
+        if self._transport is not None:
+            self._transport.abort()
+            self.connection_lost(None)
+
+    async def get(self, port: int) -> tuple[dict[str, str], bytes]:
+        """Return the headers and the inflated body. Raises `CallError`, OSError, and the errors of h11 and zlib."""
+        if self._transport is None:
+            raise ConnectionResetError
+        asked = [("Host", f"localhost:{port}"), ("User-Agent", "helios-desktop"), ("Accept-Encoding", "gzip")]
+        request = self._http.send(h11.Request(method="GET", target="/metrics", headers=asked))
+        self._transport.write(request + self._http.send(h11.EndOfMessage()))
+        self._bytes, headers, body = 0, {}, bytearray()
+        for _part in range(_MAX_PARTS):
+            while (event := self._http.next_event()) is h11.NEED_DATA:
+                self._has_data.clear()
+                await self._has_data.wait()
+            if isinstance(event, h11.Response):
+                headers = {name.decode().title(): value.decode(errors="replace") for name, value in event.headers}
+            elif isinstance(event, h11.Data):
+                body += event.data
+                if len(body) > MAX_METRICS_BYTES:
+                    break
+            elif isinstance(event, h11.EndOfMessage):
+                with suppress(h11.LocalProtocolError):  # the server closes the connection
+                    self._http.start_next_cycle()
+                return headers, _inflated(bytes(body), headers.get("Content-Encoding"))
+            else:
+                raise ConnectionError  # such as an interim response, which was not asked for
+        raise CallError(_TOO_BIG)
 
 
-class _RouteConnector(aiohttp.BaseConnector):
-    def __init__(self, route: Route, port: Address) -> None:
-        # By default, an idle connection is closed after 15 s: one missed scrape at the slowest pace.
-        super().__init__(keepalive_timeout=KEPT_STREAM_TIMEOUT_S)
-        self._route, self._port = route, port
-
-    async def _create_connection(self, *_request: Any, **_options: Any) -> ResponseHandler:
-        protocol = _Handler(asyncio.get_running_loop())
-        await self._route.open_metrics(self._port, protocol)
-        return protocol
+def _inflated(body: bytes, encoding: str | None) -> bytes:
+    text = zlib.decompressobj(_GZIP).decompress(body, MAX_METRICS_BYTES + 1) if encoding == "gzip" else body
+    if len(text) > MAX_METRICS_BYTES:
+        raise CallError(_TOO_BIG)
+    return text
 
 
 class Scraper:
@@ -89,13 +121,12 @@ class Scraper:
     def __init__(self, route: Route) -> None:
         self.port: Address | None = None
         self._route = route
-        self._http: aiohttp.ClientSession | None = None
+        self._connection = _Connection()
 
     async def close(self) -> None:
         """Close the connection, and forget the port."""
-        http, self._http, self.port = self._http, None, None
-        if http is not None:
-            await http.close()
+        self.port = None
+        self._connection.close()
 
     async def read(self, member_id: str) -> MetricsResponse:
         """Return the metrics from the port that had them last, or else from the first that has them.
@@ -103,20 +134,12 @@ class Scraper:
         member_id: hexadecimal; "" if it is unknown. A port can belong to another member, or to another program
         Raises `CallError`.
         """
-        if self._http is not None:
-            return await self._request(self._http, member_id)
+        if self.port is not None:
+            return await self._request(self.port, member_id)
         failure = Failure(Cause.NOT_FOUND, "no port has them")
         for port in self._route.metrics_ports():
-            # The route adds TLS.
-            self._http = aiohttp.ClientSession(
-                f"http://localhost:{port.port}",
-                connector=_RouteConnector(self._route, port),
-                cookie_jar=aiohttp.DummyCookieJar(),
-                timeout=aiohttp.ClientTimeout(total=None),
-                headers={hdrs.USER_AGENT: "helios-desktop", hdrs.ACCEPT_ENCODING: "gzip"},
-            )
             try:
-                response = await self._request(self._http, member_id)
+                response = await self._request(port, member_id)
             except CallError as error:
                 _log.debug("no metrics at %s (%s)", port.name, error)
                 if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
@@ -127,18 +150,22 @@ class Scraper:
                 return response
         raise CallError(failure)
 
-    async def _request(self, http: aiohttp.ClientSession, member_id: str) -> MetricsResponse:
+    async def _request(self, port: Address, member_id: str) -> MetricsResponse:
         since_s = time.perf_counter()
         try:
-            async with (
-                patient_timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S),
-                http.get("/metrics", allow_redirects=False) as response,
-            ):
-                body = await read_whole_body(response, MAX_METRICS_BYTES)
+            async with patient_timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S):
+                if not self._connection.is_idle:
+                    self._connection.close()
+                    self._connection = _Connection()
+                    await self._route.open_metrics(port, self._connection)  # the route adds TLS
+                headers, body = await self._connection.get(port.port)
         except TimeoutError:
             raise CallError(_TIMED_OUT) from None
-        except (aiohttp.ClientError, OSError) as error:
+        except (h11.ProtocolError, zlib.error, OSError) as error:
             raise CallError(Failure(Cause.UNREACHABLE, type(error).__name__)) from None
+        finally:
+            if not self._connection.is_idle:
+                self._connection.close()
         took_s = time.perf_counter() - since_s
         if took_s > METRICS_TIMEOUT_S and self.port is not None:
             raise CallError(_TIMED_OUT)
@@ -146,4 +173,4 @@ class Scraper:
             metrics = read_metrics(body.decode(errors="replace"), member_id)
         except ValueError as error:
             raise CallError(Failure(Cause.NOT_FOUND, str(error))) from None
-        return MetricsResponse(metrics, took_s, parse_date(response.headers))
+        return MetricsResponse(metrics, took_s, parse_date(headers))

@@ -1,5 +1,6 @@
 """Which requests are allowed: by token and role, by Host and Origin header, and by the way they reached the gateway."""
 
+import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from hmac import compare_digest
@@ -14,6 +15,8 @@ from helios_gateway.admission.addresses import forwarded_for, is_loopback, rate_
 from helios_gateway.admission.rejection_log import RejectionLog
 
 _METHODS: Final = "GET, POST, OPTIONS"
+_ORIGIN: Final = re.compile(r"null|https?://[a-z0-9.:\[\]-]{1,100}")
+"""What a browser sends. Anything else is not logged."""
 _BEARER: Final = "Bearer "
 _PROXY_HEADER_PREFIX: Final = "x-forwarded"
 _PROXY_HEADERS: Final = frozenset(
@@ -154,7 +157,7 @@ class AccessPolicy:
         """Return a response that rejects an unknown Host (DNS rebinding) or Origin, otherwise None."""
         if not self.has_allowed_host(request):
             self._rejections.count_rejection(
-                "host", self.address(request), "the Host header of a request is not allowed"
+                "host", self.address(request), "the Host header of a request is not allowed: see allowed_hosts"
             )
             return http_protocol.text(
                 403,
@@ -164,9 +167,9 @@ class AccessPolicy:
         origin = request.headers.get(hdrs.ORIGIN)
         own_origins = {f"{scheme}://{request.headers.get(hdrs.HOST)}" for scheme in ("http", "https")}
         if origin is not None and origin not in own_origins and not self.is_allowed_origin(origin):
-            self._rejections.count_rejection(
-                "origin", self.address(request), "the Origin header of a request is not allowed"
-            )
+            named = origin if _ORIGIN.fullmatch(origin) else "of a request"
+            why = f"the origin {named} is not allowed: to allow it, add it to allowed_origins under [server]"
+            self._rejections.count_rejection("origin", self.address(request), why)
             return http_protocol.text(
                 403,
                 "Origin not allowed: to allow this page, add it to allowed_origins under [server] in the "

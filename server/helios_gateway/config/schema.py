@@ -141,7 +141,7 @@ class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 class WebSocketSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The section [websocket]."""
 
-    deflate: Annotated[bool, setting_info("Compress messages for clients that support it (RFC 7692)")] = False
+    deflate: Annotated[bool, setting_info("Has no effect any more: messages are not compressed")] = False
 
 
 class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

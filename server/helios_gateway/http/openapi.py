@@ -172,7 +172,7 @@ class Operation:
     """One operation, available at each of its paths.
 
     responses:   the types of a successful response, any of them; str is plain text
-    security:    the accepted kinds of authorization; none if the operation is public
+    security:    the accepted kinds of authorization; "" stands for no token. None at all if it is public
     query:       the query parameters and their descriptions
     errors:      the error statuses and their descriptions; the body is plain text, unless `error_types` has a type
     """
@@ -290,6 +290,7 @@ OPERATIONS: Final = (
         (METRICS_PATH,),
         "get",
         "Metrics for Prometheus; accepts the fixed metrics token, and without one needs no token on this machine",
+        security=("bearer", "metrics", ""),
         errors=_TOKEN_ERRORS,
     ),
     Operation((OPENAPI_PATH,), "get", "This document", (dict[str, Any],), security=()),
@@ -313,6 +314,7 @@ def openapi_document(version: str) -> dict[str, Any]:
             "schemas": components_of(_types()),
             "securitySchemes": {
                 "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
+                "metrics": {"type": "http", "scheme": "bearer", "description": "The token in `metrics_token_file`."},
                 "query": {
                     "type": "apiKey",
                     "in": "query",
@@ -336,7 +338,7 @@ def _operation_object(path: str, operation: Operation) -> dict[str, Any]:
     result: dict[str, Any] = {
         "operationId": f"{operation.method}{path.replace('/', '_').replace('.', '_')}",
         "summary": operation.summary,
-        "security": [{scheme: []} for scheme in operation.security],
+        "security": [{scheme: []} if scheme else {} for scheme in operation.security],
         "parameters": [
             {"name": name, "in": "query", "description": meaning, "schema": {"type": "string"}}
             for name, meaning in operation.query.items()

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.attacks.process import GatewayProcess, size
-from tests.e2e.attacks.wire import CONTINUATION, TEXT, connected, fields, frame, opened
+from tests.e2e.attacks.process import GatewayProcess, running, size
+from tests.e2e.attacks.wire import CONTINUATION, PING, PONG, TEXT, connected, fields, frame, opened
 from tests.e2e.attacks.witness import attacked
 
 pytestmark = pytest.mark.slow
 
 DEEP = 10_000
-NO_TEXT, TOO_BIG = 1007, 1009
+PROTOCOL_ERROR, TOO_BIG = 1002, 1009
 
 
 @pytest.mark.parametrize("request_type", ["ping", "unsubscribe"])
@@ -65,11 +65,20 @@ async def test_invalid_text_gets_an_error(gateway: GatewayProcess, text: str) ->
         assert await wire.is_answered()
 
 
-@pytest.mark.parametrize("fragment", ["", "x"])
-async def test_endless_fragments_close_the_connection(gateway: GatewayProcess, fragment: str) -> None:
+async def test_flood_of_empty_fragments_takes_no_memory(tmp_path: Path) -> None:
+    flood = frame("", is_final=False) + frame("", CONTINUATION, is_final=False) * 3_000_000
+    with running(tmp_path / "stderr") as flooded:  # it does delay others: see docs/explanation/security.md
+        async with opened(flooded) as wire:
+            before = flooded.footprint()
+            wire.send(flood + frame("", PING))
+            await wire.frame_of(PONG)
+            assert flooded.footprint().rss - before.rss < 8 << 20
+
+
+async def test_endless_fragments_close_the_connection(gateway: GatewayProcess) -> None:
     async with opened(gateway) as wire:
-        wire.send(frame(fragment, is_final=False))
-        more = frame(fragment, CONTINUATION, is_final=False, mask=b"abcd") * 1_000
+        wire.send(frame("x", is_final=False))
+        more = frame("x", CONTINUATION, is_final=False, mask=b"abcd") * 1_000
         for _ in range(70):
             wire.send(more)
         assert await wire.close_code() == TOO_BIG
@@ -90,23 +99,30 @@ async def test_flood_from_a_client_that_never_reads_is_disconnected(gateway: Gat
     assert gateway.footprint().rss - before.rss < 64 << 20
 
 
-async def test_decompression_bomb_is_not_decompressed(tmp_path: Path) -> None:
-    async with attacked(tmp_path / "stderr", HELIOS_GATEWAY_WEBSOCKET_DEFLATE="true") as deflating:
-        before = deflating.footprint()
-        offer = fields(deflating, Sec_WebSocket_Extensions="permessage-deflate")
-        for payload, code in (
-            (bomb(50 << 20), TOO_BIG),
-            (bomb(66_000), TOO_BIG),
-            (b"\xff" * 1_000, NO_TEXT),
-            (squeezed(b"\xff\xfe"), NO_TEXT),
-        ):
-            async with connected(deflating) as wire:
-                head = await wire.ask(offer)
-                assert (head.status, "permessage-deflate" in head.fields["sec-websocket-extensions"]) == (101, True)
-                wire.send(frame(squeezed(b'{"type":"ping"}'), reserved=4) + frame(payload, reserved=4))
-                assert await wire.close_code() == code
-        assert deflating.footprint().rss - before.rss < 8 << 20
-        assert "Traceback" not in deflating.log
+async def test_old_setting_for_compression_only_gets_a_warning(tmp_path: Path) -> None:
+    async with attacked(tmp_path / "stderr", HELIOS_GATEWAY_WEBSOCKET_DEFLATE="true") as old, connected(old) as wire:
+        head = await wire.ask(fields(old, Sec_WebSocket_Extensions="permessage-deflate"))
+        assert (head.status, head.fields.get("sec-websocket-extensions")) == (101, None)
+        wire.send(frame(bomb(1 << 20), reserved=4))
+        assert await wire.close_code() == PROTOCOL_ERROR
+        assert "[websocket] deflate has no effect any more" in old.log
+
+
+async def test_token_among_the_subprotocols_is_not_logged(gateway: GatewayProcess) -> None:
+    async with connected(gateway) as wire:
+        assert (await wire.ask(fields(gateway, Sec_WebSocket_Protocol=f"chat, bearer.{gateway.token}"))).status == 101
+    assert gateway.token not in gateway.log
+
+
+async def test_refusals_say_what_would_be_allowed(tmp_path: Path) -> None:
+    async with attacked(tmp_path / "stderr") as gateway:
+        for path, allowed in (("/ws/cluster", "GET"), ("/healthz", "GET,HEAD"), ("/api/auth/login", "POST")):
+            async with connected(gateway) as wire:
+                head = await wire.ask(fields(gateway), path, method="PUT")
+                assert (head.status, head.fields["allow"]) == (405, allowed)
+        async with connected(gateway) as wire:
+            assert (await wire.ask(fields(gateway, Origin="https://wall.example"))).status == 403
+        assert "https://wall.example is not allowed: to allow it, add it to allowed_origins" in gateway.log
 
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/auth/refresh", "/api/demo/faults"])
@@ -162,33 +178,19 @@ async def test_tiny_chunks_do_not_block_other_clients(gateway: GatewayProcess, p
     await asyncio.gather(*(post() for _ in range(size(50, 20))))
 
 
-@pytest.mark.parametrize("is_deflating", [True, False])
-async def test_message_floods_do_not_block_other_clients(tmp_path: Path, *, is_deflating: bool) -> None:
-    message = '{"type":"ping"}'
-    flood, count = frame(message), 900
-    if is_deflating:
-        flood, count = frame(squeezed((message + " " * 65_000).encode()), reserved=4), size(900, 100)
-    async with attacked(tmp_path / "stderr", HELIOS_GATEWAY_WEBSOCKET_DEFLATE="true") as gateway:
-        are_open = asyncio.Barrier(20)
+async def test_message_floods_do_not_block_other_clients(gateway: GatewayProcess) -> None:
+    are_open = asyncio.Barrier(20)
 
-        async def send() -> None:
-            async with connected(gateway) as wire:
-                offer = fields(gateway, Sec_WebSocket_Extensions="permessage-deflate")
-                assert (await wire.ask(offer)).status == 101
-                await are_open.wait()
-                wire.send(flood * count)
-                for _ in range(count):
-                    await wire.frame_of(TEXT)
+    async def send() -> None:
+        async with opened(gateway) as wire:
+            await are_open.wait()
+            wire.send(frame('{"type":"ping"}') * 900)
+            for _ in range(900):
+                await wire.frame_of(TEXT)
 
-        await asyncio.gather(*(send() for _ in range(20)))
-
-
-def squeezed(data: bytes) -> bytes:
-    """As a frame of permessage-deflate carries it."""
-    compressor = zlib.compressobj(9, zlib.DEFLATED, -15)
-    return (compressor.compress(data) + compressor.flush(zlib.Z_SYNC_FLUSH)).removesuffix(b"\0\0\xff\xff")
+    await asyncio.gather(*(send() for _ in range(20)))
 
 
 def bomb(size_bytes: int) -> bytes:
     """That many blanks in a thousandth of the bytes."""
-    return squeezed(b" " * size_bytes)
+    return zlib.compress(b" " * size_bytes, 9, -15)

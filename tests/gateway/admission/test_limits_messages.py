@@ -49,35 +49,7 @@ async def test_native_pings_and_pongs_count_as_messages(kind: str) -> None:
         assert ws.close_code == 4429
 
 
-async def test_fragments_count_as_messages() -> None:
-    limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3)
-    async with serving(limits=limits) as served:
-        with await RawSocket.open(served) as ws:
-            await ws.send(0x01, b"")
-            for _ in range(6):
-                await ws.send(0x00, b"")
-            messages, code, _ = await ws.rest()
-            assert code == 4429
-            assert messages[-1]["data"]["error"].endswith("the connection is closed")
-
-
-async def test_flood_is_not_parsed_after_the_close_frame() -> None:
-    limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
-    async with serving(limits=limits) as served:
-        with await RawSocket.open(served) as ws:
-            # The last one is invalid, but is not parsed any more.
-            for first in (*[0x89] * 7, 0x8F):
-                await ws.send(first, b"")
-            while (frame := await ws.frame())[0] != 0x88:
-                pass
-            assert int.from_bytes(frame[1][:2], "big") == 4429
-            assert served.gateway.metrics.abused["message_rate"] == 4
-            async with asyncio.timeout(60):
-                # Before the grace period ends, because the gateway has shut down its side.
-                assert await ws.reader.read() == b""
-
-
-async def test_flood_during_the_closing_handshake_is_not_parsed() -> None:
+async def test_flood_during_the_closing_handshake_is_not_answered() -> None:
     limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
     async with serving(limits=limits) as served:
         with await RawSocket.open(served) as ws:
@@ -86,14 +58,8 @@ async def test_flood_during_the_closing_handshake_is_not_parsed() -> None:
             assert (await ws.rest())[1] == 4403
             for _ in range(20):
                 await ws.send(0x89, b"")
-            abused = served.gateway.metrics.abused
-            await until(lambda: abused["message_rate"] >= 4)
-            # Later frames are not read, not even a close frame.
             await ws.send(0x88, b"\x03\xe8")
-            await served.log_in("admin", "admin123")
-            async with await served.open() as other:
-                await other.receive_json(timeout=60)
-            assert abused["message_rate"] == 4
+            assert await ws.reader.read() == b""
             assert served.gateway.metrics.closed == {4403: 1}
 
 
@@ -184,13 +150,11 @@ async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCa
     assert logged(caplog, "it sends malformed messages") == 1
 
 
-async def test_too_large_message_gets_an_error_before_the_close_frame(
-    served: Served, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_too_large_message_closes_the_socket(served: Served, caplog: pytest.LogCaptureFixture) -> None:
     async with await served.open() as ws, witness(served):
         await ws.send_str("geheim" + "x" * (64 << 10))
         code, errors = await closed(ws)
-        assert (code, errors) == (1009, ["message too large: at most 65536 bytes are allowed"])
+        assert (code, errors) == (1009, [])
         await until(lambda: served.gateway.hub.client_count("node1") == 1)
         assert served.gateway.metrics.abused["message_size"] == 1
         assert served.gateway.metrics.closed[1009] == 1

@@ -159,7 +159,7 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
         assert await status_of(Authorization="geheim") == 401
         assert await status_of() == 401
         assert await status_of(**admin, Host="geheim.example") == 403
-        assert await status_of(**admin, Origin="https://geheim.example") == 403
+        assert await status_of(**admin, Origin="https://a.example/?geheim") == 403
         await served.log_in("viewer", "viewer123")
         assert await status_of(**served.headers) == 403
         served.headers = admin
@@ -168,7 +168,7 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
     for part in (
         "no valid token",
         "the Host header of a request is not allowed",
-        "the Origin header of a request is not allowed",
+        "the origin of a request is not allowed",
         "role does not allow",
     ):
         assert logged(caplog, part) == 1

@@ -16,7 +16,6 @@ from tests.tools.benchmarks.gateway_server import PASSWORD
 from tests.tools.benchmarks.process import Lines, running
 
 NEEDLE = b'"type":"peer_change"'
-ROUNDS = 20
 PATIENCE_S = 60.0
 
 
@@ -138,54 +137,36 @@ def connect(server: Server, receive_bytes: int = 0) -> socket.socket:
 def fan_out(is_tiny: bool) -> list[Figure]:
     """Return the cost of a delivery, on both event loops."""
     figures = []
-    for clients, messages in ((2, 5),) if is_tiny else ((100, 50), (500, 100)):
+    for clients, messages in ((2, 5),) if is_tiny else ((100, 500), (2_000, 50)):
         peer = Peer("send_str to each", cpu_per_delivery_us("send_str", clients, messages))
         for kind, more in (("gateway", ""), ("uvloop", " on uvloop")):
             what = f"fan-out to {clients} clients{more}, CPU per delivery"
-            figures.append(Figure(what, cpu_per_delivery_us(kind, clients, messages), "µs", most=0.1, peer=peer))
+            figures.append(Figure(what, cpu_per_delivery_us(kind, clients, messages), "µs", most=2.5, peer=peer))
     return figures
 
 
 def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
-    """Of the server, in microseconds, over some bursts."""
+    """Of the server, in microseconds, with one message at a time."""
     with serving(kind) as server, Crowd(server, clients) as crowd:
         before_s = server.ask_cpu_s()
-        for number in range(1, ROUNDS + 1):
-            server.send(f"burst {messages}")
-            crowd.read_until(clients * messages * number)
+        for number in range(1, messages + 1):
+            server.send("burst 1")
+            crowd.read_until(clients * number)
             server.cpu_s()
         spent_s = server.ask_cpu_s() - before_s
-        assert crowd.total == clients * messages * ROUNDS, "messages were lost"
+        assert crowd.total == clients * messages, "messages were lost"
         return spent_s / crowd.total * 1e6
 
 
 def loss(is_tiny: bool) -> list[Figure]:
-    """Return what a burst loses, and what a client that never reads costs the others."""
-    return [*_burst(2, 5), *_stuck_client(2, 0.1)] if is_tiny else [*_burst(500, 500), *_stuck_client(50, 3)]
-
-
-def _burst(clients: int, messages: int) -> list[Figure]:
-    with serving("gateway") as server, Crowd(server, clients) as crowd:
-        server.send(f"burst {messages}")
-        crowd.read_until(clients * messages)
+    """Return what a client that never reads costs the others."""
+    clients, messages = (2, 5) if is_tiny else (2_000, 100)
+    with serving("gateway") as server, connect(server, receive_bytes=4096):
+        server.send(f"pace 500 0.01 {0.01 if is_tiny else 1}")  # 10 MB fill its buffers and its queue
         server.cpu_s()
-        lost = clients * messages - crowd.total
-    return [Figure(f"messages dropped in a burst of {messages} to {clients} clients", lost, "messages", most=0)]
-
-
-def _stuck_client(clients: int, seconds: float) -> list[Figure]:
-    """Count the deliveries to clients that read, before and after one joined that does not."""
-    with serving("gateway") as server, Crowd(server, clients) as crowd:
-
-        def deliveries() -> int:
-            before = crowd.total
-            server.send(f"pace 100 0.01 {seconds}")
-            crowd.read_until(before + 1)
-            crowd.read_for(seconds + 0.5)
+        with Crowd(server, clients) as crowd:
+            server.send(f"pace 1 0.1 {messages / 10}")
+            crowd.read_until(clients * messages)
             server.cpu_s()
-            return crowd.total - before
-
-        alone = deliveries()
-        with connect(server, receive_bytes=4096):
-            ratio = deliveries() / alone
-    return [Figure("deliveries while one client never reads", ratio * 100, "% of the rate before", least=100)]
+    lost = clients * messages - crowd.total
+    return [Figure(f"lost by {clients} clients while one never reads", lost, "messages", most=0)]

@@ -46,8 +46,8 @@ class BurstCluster(SimulatedCluster):
 
 
 async def serve_gateway() -> tuple[str, Publish]:
-    """Our hub and socket, with cadences so slow that only bursts are sent; a slow reader is given up early."""
-    limits = Limits(status_s=3600, latency_s=3600, uptime_s=3600, lag_s=0.2)
+    """Our hub and socket, without periodic messages. A slow reader is never given up."""
+    limits = Limits()
     cluster = BurstCluster(Simulation(seed=1, is_calm=True), now_ns=time.time_ns)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
     authority = AuthService(accounts, now_s=time.time)

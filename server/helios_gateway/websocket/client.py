@@ -1,0 +1,75 @@
+"""One client: its WebSocket, the queue of what it has not been sent yet, and the coroutine that sends it."""
+
+import asyncio
+import time
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+from aiohttp import WSMsgType, web
+
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_gateway.backend import Audience
+
+_MAX_REASON_BYTES: Final = 123
+"""A control frame has at most 125 bytes, of which two are the code (RFC 6455 §5.5)."""
+
+
+@dataclass(slots=True, eq=False)
+class Client:
+    """A connected client. Only `write` waits for it, so it delays nobody. Times are those of `time.monotonic`.
+
+    Attributes:
+        audience: The node or the stream that it watches.
+        port_node: The node of the port that it connected to; "" if that serves all nodes of a real cluster.
+        sid: Its login session.
+        prev: The number of the last message for it, also if that was dropped.
+        unsent_bytes: The size of the queue. `Channel` keeps it within the limit.
+        lost: How many messages were dropped since `lagging_since_s`, and not reported yet.
+        awaits_pong: Whether the ping of `pinged_s` has no response yet.
+        closing: The code and the reason, once `end` was called.
+    """
+
+    socket: web.WebSocketResponse
+    transport: asyncio.Transport
+    audience: Audience
+    port_node: str
+    sid: str
+    topics: frozenset[Topic] = ALL_TOPICS
+    prev: int = 0
+    unsent_bytes: int = 0
+    lost: int = 0
+    lagging_since_s: float = 0.0
+    pinged_s: float = field(default_factory=time.monotonic)
+    awaits_pong: bool = False
+    closing: tuple[int, bytes] | None = None
+    _queue: asyncio.Queue[tuple[bytes, WSMsgType] | None] = field(default_factory=asyncio.Queue)
+
+    def put(self, payload: bytes, kind: WSMsgType = WSMsgType.TEXT) -> None:
+        """Add a frame to the queue."""
+        self.unsent_bytes += len(payload)
+        self._queue.put_nowait((payload, kind))
+
+    async def write(self) -> None:
+        """Send the frames of the queue, until `end` or the loss of the connection."""
+        with suppress(OSError):
+            while (frame := await self._queue.get()) is not None:
+                self.unsent_bytes -= len(frame[0])
+                await self.socket.send_frame(*frame)
+
+    def end(self, code: int, reason: str, grace_s: float) -> tuple[int, bytes]:
+        """End `write` after the waiting frames, and cut the connection if it is still open after `grace_s` seconds.
+
+        Returns:
+            `closing`. Only the first call has an effect.
+        """
+        if self.closing is None:
+            self.closing = code, reason.encode()[:_MAX_REASON_BYTES].decode(errors="ignore").encode()
+            self._queue.put_nowait(None)
+            asyncio.get_running_loop().call_later(grace_s, _abort, self.transport)
+        return self.closing
+
+
+def _abort(transport: asyncio.Transport) -> None:
+    with suppress(AttributeError):  # asyncio raises it for some transports that are already closed
+        transport.abort()
