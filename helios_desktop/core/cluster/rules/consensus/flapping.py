@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from helios_desktop.core.cluster.health.leader import find_elections
+from helios_desktop.core.cluster.health.members import KEPT_CHANGES_NS
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues, unknown_members
 from helios_desktop.core.cluster.rules.lost_members import SETTLED_NS, changes, is_closed
@@ -24,13 +25,16 @@ def _find(facts: Facts) -> Iterator[Finding]:
     # A single voter has no follower that could miss a heartbeat.
     if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return
-    before = {span: old for old, span in pairwise(facts.state.leaderships)}
-    transitions = [(before[span], span) for span in elections if span in before]
-    times_ns = [
+    # What explains an election is forgotten after a while, so the earlier ones of a bad night are only counted.
+    kept_ns = facts.now_ns - KEPT_CHANGES_NS
+    recent = {span for span in elections if span.since_ns > kept_ns}
+    times_ns = [span.since_ns for span in elections[: len(elections) - len(recent)]]
+    times_ns += (
         new.since_ns
-        for old, new in transitions
+        for old, new in pairwise(facts.state.leaderships)
+        if new.since_ns > kept_ns and new in recent
         if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
-    ]
+    )
     times_ns = [at_ns for at_ns in times_ns if earlier is not None or not _is_partitioned(facts, at_ns)]
     if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
         detail = f"{len(times_ns)} elections"
