@@ -48,7 +48,7 @@ class Redactor:
         """These secrets are always redacted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
         self._recent: dict[str, frozenset[str]] = {}
-        self._cookies = frozenset[str]()
+        self._cookies = self._cookie_values = frozenset[str]()
         self._all = sorted(self._permanent, key=len, reverse=True)
 
     def remember(self, secret: str) -> None:
@@ -61,10 +61,12 @@ class Redactor:
     def set_cookies(self, cookies: Mapping[str, str]) -> None:
         """Redact these cookies, in place of the last ones.
 
-        The cookie of a load balancer can be the name of a node, so a value alone is hidden only if it looks like a key.
+        The cookie of a load balancer can be the name of a node, so a value alone is hidden only if it looks like a key,
+        and stays in ordinary data.
         """
         pairs = (f"{name}={value}" for name, value in cookies.items())
-        self._cookies = frozenset[str]().union(*map(_spellings, (*pairs, *filter(_KEY.search, cookies.values()))))
+        self._cookie_values = frozenset[str]().union(*map(_spellings, filter(_KEY.search, cookies.values())))
+        self._cookies = self._cookie_values.union(*map(_spellings, pairs))
         self._collect()
 
     def _collect(self) -> None:
@@ -99,8 +101,9 @@ class Redactor:
         """
         if not self.finds_secret(text):
             return text
+        names = self._cookie_values.difference(self._permanent, *self._recent.values())
         for secret in self._all:
-            if len(secret) >= _MIN_TOKEN_CHARACTERS:
+            if len(secret) >= _MIN_TOKEN_CHARACTERS and secret not in names:
                 text = text.replace(secret, "…")
         return _TELLING_FIELDS.sub(lambda field: field[1] + self._hide_in_strings(field[2]), text, count=_MAX_FIELDS)
 
