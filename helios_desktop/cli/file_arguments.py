@@ -53,7 +53,7 @@ def recording_argument(callback: Callback) -> Callback:
 
     @wraps(callback)
     async def with_recording(files: Sequence[str], **values: Any) -> Any:
-        history = None if files[1:] or os.path.exists(files[0]) else history_of(files[0])  # noqa: PTH110, ASYNC240 - never raises
+        history = None if files[1:] or os.path.exists(files[0]) else history_of(files[0])  # noqa: PTH110, ASYNC240 - one stat; Path.exists raises on a long name
         recording, logs = sort_files(files if history is None else [history])
         if recording is not None:
             return await callback(recording=recording, **values)

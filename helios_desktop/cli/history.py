@@ -21,10 +21,13 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
 
     key = histories.parse_key(*_addresses_and_id(name))
-    history = histories.find_history(histories.list_histories(journal_folder()), key)
+    found = [history for history in histories.list_histories(journal_folder()) if history.key.matches(key)]
+    history = histories.find_history(found, key)
     if history is None or not history.last_ns:
         return None
     print_message(sys.stderr, f"reading the history of {name}, recorded until {log_time_text(history.last_ns, zone)}")
+    for other in (other for other in found if other is not history and other.last_ns):
+        print_message(sys.stderr, f"not read: another history until {log_time_text(other.last_ns, zone)}, {other.path}")
     return history.path
 
 

@@ -56,23 +56,36 @@ def compare_with_last_run(
         return state, tuple(events)
     for event in events:
         if isinstance(event.body, LeaderChange) and seen.leader is not None:
-            found += _first_leader(state, seen, event, event.body)
+            found.append(_first_leader(seen, event, event.body))
             seen = replace(seen, leader=None)
         else:
             found.append(event)
-    if is_tick and seen.members and (lister := _trusted_lister(state)) is not None:
+    if is_tick:
+        seen, later = _compare_at_tick(state, seen, observation)
+        found += later
+    is_pending = seen.leader or seen.term or seen.members or seen.started_ns
+    return replace(state, last_seen=seen if is_pending else None), tuple(found)
+
+
+def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
+    """Return the facts that cannot be compared yet, and the events of the others."""
+    found, has_waited = list[Event](), any(_has_waited(state, observer) for observer in state.observers.values())
+    if seen.term and seen.leader is None and (has_waited or (state.term or 0) >= seen.term):
+        found += _resets(state, seen, observation)
+        seen = replace(seen, term=None)
+    if seen.members and (lister := _trusted_lister(state)) is not None:
         for change in _member_changes(state, seen):
             event = inferred("peer_change", change.peer_id, change, observation, lister.report.last_report)
             found.append(replace(event, after_ns=seen.at_ns))
         seen = replace(seen, members=())
-    if is_tick and seen.started_ns:
+    if seen.started_ns:
         started_ns = _start_times(state)
         for node in sorted(seen.started_ns.keys() & started_ns.keys()):
             if started_ns[node] > seen.at_ns:
                 body = NodeRestarted(node, seen.at_ns - seen.started_ns[node], state.now_ns - started_ns[node])
                 found.append(replace(inferred("node_restarted", node, body, observation, None), after_ns=seen.at_ns))
         seen = replace(seen, started_ns={node: at for node, at in seen.started_ns.items() if node not in started_ns})
-    return replace(state, last_seen=seen if seen.leader or seen.members or seen.started_ns else None), tuple(found)
+    return seen, found
 
 
 def members_of_another_cluster(before: ClusterState, after: ClusterState) -> frozenset[str]:
@@ -107,23 +120,31 @@ def _start_times(state: ClusterState) -> dict[str, int]:
     return {report.node: report.started_ns.value for report in reports if report.node and report.started_ns}
 
 
-def _first_leader(state: ClusterState, seen: LastSeen, event: Event, new: LeaderChange) -> Iterator[Event]:
-    if new.term and seen.term and new.term < seen.term:
-        # No election lowers the term (Raft paper, figure 2).
-        if (index := _commit_index(state)) < seen.commit_index:
-            body = ClusterReset(seen.term, new.term, seen.commit_index, index)
-            yield replace(inferred("cluster_reset", "", body, event.observation, None), after_ns=seen.at_ns)
-    elif event.after_ns is None and (new.new_leader != seen.leader or 0 < (seen.term or 0) < (new.term or 0)):
-        event = replace(event, body=replace(new, old_leader=seen.leader), evidence=(event.observation,))
-    yield event
+def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
+    """Return the event of a run's first leader, as an election if there was one."""
+    is_elected = seen.term < new.term if seen.term and new.term else seen.leader != new.new_leader
+    if not is_elected or event.after_ns is not None:
+        return event
+    return replace(event, body=replace(new, old_leader=seen.leader), evidence=(event.observation,))
+
+
+def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> Iterator[Event]:
+    """No election lowers the term (Raft paper, figure 2)."""
+    if state.term and seen.term and state.term < seen.term and (index := _commit_index(state)) < seen.commit_index:
+        body = ClusterReset(seen.term, state.term, seen.commit_index, index)
+        yield replace(inferred("cluster_reset", "", body, observation, None), after_ns=seen.at_ns)
+
+
+def _has_waited(state: ClusterState, observer: ObserverState) -> bool:
+    """Return whether the others had time to report since this one did. A partitioned member can be far behind."""
+    return state.now_ns - (observer.freshness.steady_ns or state.now_ns) >= observer.capabilities.status_period_ns
 
 
 def _trusted_lister(state: ClusterState) -> ObserverState | None:
     """Return the leader's observer, or another one once the leader had time to report: its list may lag behind."""
     if state.members and not _hides_members(state):
         for observer in state.observers.values():
-            waited_ns = state.now_ns - (observer.freshness.steady_ns or state.now_ns)
-            is_trusted = observer.node == state.health.leader or waited_ns >= observer.capabilities.status_period_ns
+            is_trusted = observer.node == state.health.leader or _has_waited(state, observer)
             if is_trusted and observer.report.members is not None:
                 return observer
     return None

@@ -43,7 +43,7 @@ class MissingSpan(Struct, frozen=True):
     @property
     def reason_text(self) -> str:
         """The reason in words for the user."""
-        texts = {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}
+        texts = {BETWEEN_RUNS: "the cluster was not being monitored", DELETED: "deleted by retention"}
         return texts.get(self.reason, self.reason)
 
 

@@ -287,7 +287,7 @@ def latest_incidents(reader: JournalReader, where: str, *values: object) -> Iter
         The numbers of its first and its last event, and that last event.
     """
     head = f"substr(CAST(details AS BLOB), 1, {_INCIDENT_HEAD_BYTES})"
-    select = f"SELECT id, {head} FROM event WHERE id IN ({_OF_TYPES}) AND {where} ORDER BY id"  # noqa: S608 - ours
+    select = f"SELECT id, {head} FROM event WHERE id IN ({_OF_TYPES}) AND {where} ORDER BY id"  # noqa: S608 - values are bound
     numbers: dict[object, list[int]] = {}
     for row in reader.connection.execute(select, (json.dumps(sorted(INCIDENT_TYPES)), *values)):
         check_cancelled()

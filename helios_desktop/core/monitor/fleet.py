@@ -252,10 +252,19 @@ class Fleet:
 
 
 def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
-    """Return how to watch a cluster that is opened again. Some addresses of a saved cluster stand for all."""
-    if present.saved_id and not wanted.saved_id and key_of(wanted).places <= key_of(present).places:
-        return present if wanted.credentials.is_anonymous else replace(present, credentials=wanted.credentials)
-    return replace(wanted, topics=present.topics, earlier_places=frozenset())
+    """Return how to watch a cluster that is opened again. An address alone takes away no name, gateway or login."""
+    wanted = replace(wanted, topics=present.topics, earlier_places=frozenset())
+    if wanted.saved_id:
+        return wanted
+    added = tuple(address for address in wanted.addresses if address.place not in key_of(present).places)
+    if not added and wanted.credentials.is_anonymous and (present.saved_id or not present.credentials.is_anonymous):
+        return present
+    # A new address never gets the present login.
+    return (
+        replace(present, addresses=present.addresses + added, credentials=wanted.credentials)
+        if present.saved_id
+        else wanted
+    )
 
 
 def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:

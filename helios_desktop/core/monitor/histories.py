@@ -7,7 +7,7 @@ do. A journal says in its table `meta` whose history it is, so no file is ever r
 import logging
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, count
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -48,7 +48,9 @@ class ClusterKey(NamedTuple):
 
 def key_of(config: ClusterConfig) -> ClusterKey:
     """Return the key of a cluster that is open, or is about to be opened."""
-    return ClusterKey(_owner(config.saved_id), config.earlier_places | {address.place for address in config.addresses})
+    places = frozenset(address.place for address in config.addresses)
+    # An address that was removed from a saved cluster may belong to another one by now.
+    return ClusterKey(_owner(config.saved_id), places if config.saved_id else places | config.earlier_places)
 
 
 def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
@@ -71,10 +73,11 @@ class History:
 
     Attributes:
         path: The file.
-        key: Has every place at which the cluster was seen.
+        key: If the cluster is not saved, it has every place at which that was seen.
         about: The journal's table `meta`.
         first_ns: When its oldest observation was received; 0 if it has none.
         last_ns: The same for the last one.
+        is_borrowed: The address of a saved cluster leads to this one for now. It keeps its name, and stays unsaved.
     """
 
     path: Path
@@ -82,6 +85,7 @@ class History:
     about: Mapping[str, str]
     first_ns: int = 0
     last_ns: int = 0
+    is_borrowed: bool = False
 
 
 def list_histories(folder: Path) -> list[History]:
@@ -97,7 +101,8 @@ def list_histories(folder: Path) -> list[History]:
 
 def _read_history(path: Path) -> History:
     with opened(path) as reader:
-        about = {key: value for key, value in reader.meta().items() if isinstance(value, str)}
+        stored: Mapping[str, object] = reader.meta()  # SQLite does not enforce the type of a column
+        about = {key: value for key, value in stored.items() if isinstance(value, str)}
         span_ns = reader.span_ns() or (0, 0)
     owner = about.get(OWNER) or (path.stem if path.stem.startswith(_SAVED) else "")
     places = about[PLACES].splitlines() if PLACES in about else parse_key(about.get("sources", "").split()).places
@@ -122,9 +127,12 @@ def find_history(histories: Iterable[History], key: ClusterKey, members: Collect
 def choose_history(key: ClusterKey, default: Path, members: Collection[str] = ()) -> History:
     """Return the history to continue, like `find_history`, or else a new one that is named after `default`."""
     histories = list_histories(default.parent)
+    if (found := find_history(histories, key, members)) is not None:
+        has_own = bool(key.owner) and any(history.key.owner == key.owner for history in histories)
+        return replace(found, is_borrowed=has_own and not found.key.owner)
     taken = {history.path for history in histories}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
-    return find_history(histories, key, members) or History(next(path for path in paths if path not in taken), key, {})
+    return History(next(path for path in paths if path not in taken), key, {})
 
 
 def read_last_seen(path: Path) -> LastSeen | None:

@@ -156,10 +156,11 @@ def _history_of(config: ClusterConfig, default: Path, members: frozenset[str]) -
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
     key = key_of(config)
-    about = dict(history.about) if history.key.owner and not key.owner else _names(config)
+    if history.is_borrowed or (history.key.owner and not key.owner):
+        return dict(history.about)
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
-    places = () if config.is_unattended and key.owner else key.places | history.key.places
-    return about | {OWNER: key.owner or history.key.owner, PLACES: "\n".join(sorted(places))}
+    places = () if config.is_unattended and key.owner else key.places
+    return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
 
 
 def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:

@@ -55,7 +55,7 @@ def _missing_text(period: MissingPeriod) -> str:
         case Missing.NOT_RECORDED:
             return f"Not recorded: {period.reason}" if period.reason else "Not recorded"
         case Missing.NOT_RUNNING:
-            return "Not recorded: Helios Desktop was not running"
+            return "Not recorded: the cluster was not being monitored"
         case Missing.NO_DATA:
             return "No data: not connected"
 

@@ -12,7 +12,11 @@ from helios_desktop.core.model.timestamps import NS
 
 @pytest.mark.parametrize(
     ("reason", "text"),
-    [(DELETED, "deleted by retention"), (BETWEEN_RUNS, "Helios Desktop was not running"), ("disk\nfull", "disk full")],
+    [
+        (DELETED, "deleted by retention"),
+        (BETWEEN_RUNS, "the cluster was not being monitored"),
+        ("disk\nfull", "disk full"),
+    ],
 )
 def test_reason_is_one_line_in_words(reason: str, text: str) -> None:
     meta = ExportMeta("Test", (), 0, unrecorded=(MissingSpan(NS, 2 * NS, reason),))

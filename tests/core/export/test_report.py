@@ -238,7 +238,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     text = sentences(page)
     assert text == [
         "08:01:00.0 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 30 min",
-        "08:32:00.0 No data. Nothing was recorded: Helios Desktop was not running. · 5 min",
+        "08:32:00.0 No data. Nothing was recorded: the cluster was not being monitored. · 5 min",
     ]
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))

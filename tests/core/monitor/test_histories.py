@@ -5,6 +5,7 @@ import time
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.cli.exit_codes import CommandError
 from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
@@ -145,3 +146,17 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
         assert await run(command, {}) == 0
         assert f"reading the history of {name}" in capsys.readouterr().err
     assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
+
+
+def test_partitioned_old_leader_that_answers_first_is_no_other_cluster() -> None:
+    observations = next_morning(node_id="node2", leader="node2", peers=["node1", "node3"], term=4, commit_index=900)
+    observations[4:4] = (replace(observation, observer="b") for observation in next_morning()[1:3])
+    assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
+
+
+async def test_saved_cluster_does_not_take_over_the_history_that_its_tunnel_leads_to(tmp_path: Path) -> None:
+    default = await record(tmp_path / "staging.journal")
+    key = parse_key(["localhost:1"], "prod")
+    assert not choose_history(key, default, NODES).is_borrowed
+    await record(tmp_path / "profile-prod.journal", length_s=1)  # without these members
+    assert choose_history(key, default, NODES).is_borrowed

@@ -208,7 +208,7 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
         timeline = read_timeline(reader)
         timeline.update(notes=[new_note("switch\nreplaced", 0, first.now_ns + NS)])
         assert row_texts(timeline)[1:] == [
-            "No data. Nothing was recorded: Helios Desktop was not running. 1 min",
+            "No data. Nothing was recorded: the cluster was not being monitored. 1 min",
             "switch replaced",
             "node1 was leader, term 1",
         ]
@@ -231,7 +231,7 @@ def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(
         record(tmp_path / "a", observations)
         timeline.update(feed.take(live.log, live.state, second.now_ns))
         assert row_texts(timeline) == row_texts(read_timeline(reader))
-        assert "No data. Nothing was recorded: Helios Desktop was not running. 1 min" in row_texts(timeline)
+        assert "No data. Nothing was recorded: the cluster was not being monitored. 1 min" in row_texts(timeline)
 
 
 def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:

@@ -223,4 +223,4 @@ def test_description_of_a_time_has_leader_gaps_and_notes() -> None:
         "Note: It began here",
     ]
     words = describe_time(FIRST + 16 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
-    assert words.splitlines()[1:] == ["Not recorded: Helios Desktop was not running"]
+    assert words.splitlines()[1:] == ["Not recorded: the cluster was not being monitored"]
