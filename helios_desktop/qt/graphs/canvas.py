@@ -321,14 +321,15 @@ class GraphCanvas(QWidget):
         self._loader.close()
 
     def refresh(self) -> None:
-        """Draw what changed, at most once per second, and more rarely while the cluster is calm."""
+        """Draw what changed, at most once per second, and more rarely for a calm cluster or a long range."""
         view = self.view
         if not self.isVisible() or view.source is None:
             return
         period_ns = _REDRAW_NS
         # The nodes show their lag too, and the two values must agree.
-        if view.is_calm and _lags(view.state) == _lags(self.data.state):
-            period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // _CALM_STEPS))
+        if _lags(view.state) == _lags(self.data.state):
+            steps = _CALM_STEPS if view.is_calm else max(1, round(self.scale.width_px))
+            period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // steps))
         if self._is_stale or abs(view.now_ns - self._drawn_ns) >= period_ns:
             self._update(view.source)
 

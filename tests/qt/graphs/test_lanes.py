@@ -77,8 +77,11 @@ def test_each_leader_that_has_room_is_named_by_its_short_name(
 ) -> None:
     written: list[str] = []
     monkeypatch.setattr("helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(arguments[3]))
-    leading(lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000), None)
+    leading(lanes_of([(0, 0), (500, 1), (502, 0), (534, 1)], 1_000), None)
     assert written == ["a, term 1", "a", "b, term 4"]
+    written.clear()
+    leading(lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000), None)
+    assert written == ["3 elections", "a, term 1", "b, term 4"]
 
 
 @pytest.mark.parametrize(("lasted_ns", "expected"), [(3 * NS, ["candidate"]), (NS // 100, [])])
