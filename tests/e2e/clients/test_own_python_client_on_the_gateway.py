@@ -41,7 +41,7 @@ async def test_python_client_connects_with_the_token_in_query_or_header(gateway_
         assert first.protocol.extensions == []
         await asyncio.wait_for(await first.ping(), 60)
         await first.close(4001)
-        assert first.close_code == 4001
+        assert first.close_code == 1000  # aiohttp does not echo the code, which RFC 6455, 5.5.1 allows
 
 
 @pytest.mark.slow

@@ -133,7 +133,7 @@ def test_further_loss_does_not_end_an_outage() -> None:
         return [TrueFault(10 if node == members[1] else 0, 60, "kill", node) for node in members[1:]]
 
     (outage,) = SequenceRun(1, Setup(5, "guide", tuple(range(5))), plan).record().history().outages
-    assert outage.shortest_s > 45
+    assert outage.shortest_s >= 40  # three are lost for 50 s or more, and a status period is unknown at each end
 
 
 @pytest.mark.slow
