@@ -83,7 +83,7 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
             press(button.popover, "Esc")
         async with start() as window:
             await sign_in(window, name)
-            button, banner, before = window.panels.header.subscriptions, window.panels.banner, window.view.live
+            button, banner = window.panels.header.subscriptions, window.panels.banner
             assert button.topics == ALL_TOPICS - {Topic.LATENCY}
             click(button)
             click(button.popover.switches[Topic.UPTIME])
@@ -91,7 +91,9 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
             await until(banner.add.isVisible)
             fill(banner.addresses, other.url)
             click(banner.add)
-            await until(lambda: window.view.live is not before and button.monitor is not None and button.isVisible())
+            await until(
+                lambda: len(window.view.state.observers) == 2 and button.monitor is not None and button.isVisible()
+            )
             assert button.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
             window.resize(window.minimumSize())
             window.pacer.refresh()
