@@ -14,6 +14,7 @@ from helios_desktop.core.journal.files import unreadable
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -43,6 +44,8 @@ class Navigator(QObject):
     """`shown` has changed. The argument is its value before."""
     moved = Signal(bool)
     """The replay shows another time. True if its events and series were replaced."""
+    time_selected = Signal()
+    """`selected_ns` has changed."""
     present_requested = Signal()
     """The user asked for the present, so rows and axes that were scrolled or zoomed follow it again."""
     incident_opened = Signal()
@@ -58,6 +61,7 @@ class Navigator(QObject):
         super().__init__()
         self._shown: Shown = StartPage()
         self._next: Callable[[], Awaitable[None]] | None = None
+        self._selected_ns: int | None = None
         self._is_reading = False
         self._is_wanted = False  # whether the user still waits for what is being read
         self._tasks = Tasks()
@@ -90,6 +94,29 @@ class Navigator(QObject):
         content = transitions.content_of(self._shown)
         return None if content is None else content.incident
 
+    @property
+    def selected_ns(self) -> int | None:
+        """The one selected time, in epoch nanoseconds. Without it, a recording is shown whole."""
+        return self._selected_ns
+
+    def select_time(self, at_ns: int | None) -> None:
+        """Select a time, or none. A recording or a pause then shows the cluster at it; a live window stays live."""
+        content = transitions.content_of(self._shown)
+        self._select(at_ns)
+        if content is None or isinstance(content, Live) or (content.incident and content.incident.is_past):
+            return
+        if at_ns is not None:
+            self.seek(at_ns)
+        elif isinstance(content, File):
+            self._read(partial(self._seek_end, content.replay))
+        elif isinstance(content, transitions.Past):
+            self.go_live()
+
+    def _select(self, at_ns: int | None) -> None:
+        if at_ns != self._selected_ns:
+            self._selected_ns = at_ns
+            self.time_selected.emit()
+
     def show(self, cluster: OpenCluster) -> None:
         """Show an open cluster."""
         self._go(transitions.with_cluster(self._shown, cluster))
@@ -116,6 +143,7 @@ class Navigator(QObject):
     def open_file(self, replay: Replay, path: Path | None = None) -> None:
         """Show a recording, and close it when something else is shown. `path` is the file that the user named."""
         self._go(transitions.with_file(self._shown, replay, path))
+        self._select(replay.now_ns())
 
     def pause(self) -> None:
         """Hold the present. Monitoring continues."""
@@ -124,12 +152,16 @@ class Navigator(QObject):
     def go_live(self) -> None:
         """Return to the present."""
         self._go(transitions.present(self._shown))
+        self._select(None)
         self.present_requested.emit()
 
     def go_back(self) -> None:
         """Leave a page, a past incident, a pause or the past of a cluster. Never close a file or a cluster."""
         is_leaving_past = not isinstance(self._shown, transitions.Page | File)
+        is_leaving_page = isinstance(self._shown, transitions.Page)
         self._go(transitions.escaped(self._shown))
+        if not is_leaving_page:
+            self.select_time(None)
         if is_leaving_past:
             self.present_requested.emit()
 
@@ -143,13 +175,14 @@ class Navigator(QObject):
             self.go_back()
 
     def seek(self, at_ns: int) -> None:
-        """Go to this time, in the file or in the journal of the live cluster."""
+        """Select a time, and show the cluster at it, from the file or from the journal of the live cluster."""
         self._leave_past_incident()
+        self._select(at_ns)
         source = self.source
         if isinstance(source, Replay) or (source is not None and at_ns < source.now_ns() - _AT_END_NS):
             self._read(partial(self._seek, at_ns))
         else:
-            self._go(self._shown)  # a drag has come back to the present before the journal was open
+            self._go(self._shown)  # the user has come back to the present before the journal was open
 
     def seek_event(self, number: int) -> None:
         """Go to the time of this event, if a replay is shown."""
@@ -204,6 +237,7 @@ class Navigator(QObject):
 
     def _open(self, shown: ShownIncident) -> None:
         self._go(transitions.with_incident(self._shown, shown))
+        self._select(None)
         self.incident_opened.emit()
         if shown.is_past and (source := self.source) is not None:
             description = describe_incident(
@@ -263,10 +297,18 @@ class Navigator(QObject):
         if isinstance(replay, Replay) and self._is_wanted and replay.state.now_ns < replay.now_ns():
             await self._seek(replay.state.now_ns)
 
+    async def _seek_end(self, replay: Replay) -> None:
+        """Go to the end, or to the last report if the connections were closed after it."""
+        await replay.seek(replay.last_ns)
+        observers = replay.state.observers.values()
+        if replay.state.members and all(observer.connection.phase is Phase.CLOSED for observer in observers):
+            await replay.seek(max((observer.report.reported_ns for observer in observers), default=replay.last_ns))
+
     async def _seek_event(self, replay: Replay, number: int) -> None:
         if not await replay.seek_event(number):
             self._fail("This event is no longer in the recording: it was deleted by retention.")
         elif self._is_wanted and self._next is None:
+            self._select(replay.now_ns())
             self.event_reached.emit(number)
 
     async def _open_with_end(self, path: Path, incident: Incident) -> None:
@@ -283,8 +325,8 @@ class Navigator(QObject):
         if rows:
             worst = max(rows, key=lambda row: (row.severity, row.at_ns))
             self._open(ShownIncident(worst.incident, True, worst.last_ns if worst.incident.until_ns is None else None))
-        elif not replay.state.reports_replication:
-            await replay.seek(replay.last_ns)  # logs have only lanes, which are dimmed after the time that is shown
+        else:
+            self.select_time(None)
 
 
 def latest_version(incident: Incident, source: ClusterSource) -> Incident:

@@ -140,9 +140,9 @@ class ViewContext(QObject):
         return isinstance(content_of(self.navigator.shown), File)
 
     @property
-    def has_position(self) -> bool:
-        """Whether one time of a replay is shown, so that what happened later is dimmed."""
-        return self.is_replay and not self.is_past_incident
+    def is_whole_recording(self) -> bool:
+        """Whether a file is shown with neither a time nor an incident selected."""
+        return self.is_file and self.navigator.selected_ns is None and self.navigator.incident is None
 
     @property
     def wording(self) -> Wording:

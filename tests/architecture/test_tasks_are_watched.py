@@ -17,8 +17,6 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
     "helios_desktop/core/journal/appender.py: open": "its failure is logged, and raises the alert `not_recording`",
     "helios_desktop/core/system/lookups.py: getaddrinfo": "the thread passes every exception to the callers",
-    "helios_desktop/qt/worker.py: __init__": "the thread passes every exception to the loop, and continues",
-    "helios_desktop/qt/playback/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
     "helios_desktop/etcd/live/front.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
 }

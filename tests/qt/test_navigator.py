@@ -18,6 +18,7 @@ from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.qt import navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.graphs.driver import drawn
 from tests.qt.user import choose_action, click, opened, press
 from tests.qt.window.steps import click_event
 from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, show
@@ -70,7 +71,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
     fake.now_s += 5
     fake.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
-    assert replaying.panels.nodes.tiles["node1"].tile.state == "Leader"
+    assert replaying.panels.nodes.cards["node1"].card.state == "Leader"
     assert replaying.panels.header.live.text().startswith("Now: node1 is unreachable")
 
 
@@ -230,14 +231,13 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, fake: Fa
 
 
 @pytest.mark.slow
-async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow) -> None:
-    replay, strip = replay_of(replaying), replaying.panels.history_bar
-    await until(lambda: "Leader" in strip.accessibleDescription())
-    strip.setFocus()
-    before_ns, span_ns = replay.now_ns(), strip.scale.span_ns
-    QTest.keyClick(strip, Qt.Key.Key_Left)
-    await until(lambda: replay.now_ns() < before_ns)
-    assert before_ns - replay.now_ns() == round(span_ns / 100)
+async def test_arrow_keys_select_a_time_and_leave_the_range(replaying: MainWindow) -> None:
+    replay, graphs = replay_of(replaying), drawn(replaying.panels.charts)
+    graphs.setFocus()
+    before_ns, visible = replay.now_ns(), graphs.visible_ns()
+    QTest.keyClick(graphs, Qt.Key.Key_Left)
+    await until(lambda: replay.now_ns() == replaying.view.navigator.selected_ns)
+    assert (replay.now_ns() < before_ns, drawn(graphs).visible_ns()) == (True, visible)
 
 
 @pytest.mark.slow

@@ -106,7 +106,7 @@ async def _open_spike(window: MainWindow, camera: Camera, spike_s: float) -> Non
     """Click the spike, and then its value in the legend."""
     charts = window.panels.charts
     await camera.click(charts, 2, place(charts, spike_s, round(charts.drawn[0].area.top()) + 16))
-    table = charts.tables[0]
+    table = charts.labels.tables[0]
     await camera.click(table.viewport(), 5, table.visualRect(highest_peak(charts).siblingAtColumn(1)).center())
 
 

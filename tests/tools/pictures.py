@@ -156,7 +156,7 @@ async def explained(window: MainWindow) -> QPixmap:
 
 async def message(window: MainWindow) -> QPixmap:
     """The whole window after a click on the highest peak of the first graph."""
-    table = window.panels.charts.tables[0]
+    table = window.panels.charts.labels.tables[0]
     user.click_row(table, highest_peak(window.panels.charts))
     await until(lambda: "p99_value_ms" in window.panels.inspector.text.plain_text)
     await settle(window)
@@ -166,7 +166,7 @@ async def message(window: MainWindow) -> QPixmap:
 def highest_peak(charts: GraphsPanel) -> QModelIndex:
     """Return the cell with the highest peak in the legend of the first graph."""
     peaks = [row.peak or 0 for row in charts.graphs[0].legend_rows(None)]
-    return charts.tables[0].model().index(peaks.index(max(peaks)), 3)
+    return charts.labels.tables[0].model().index(peaks.index(max(peaks)), 3)
 
 
 async def subscriptions(window: MainWindow) -> QPixmap:
@@ -191,7 +191,7 @@ async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
     if source is not None and source.recording_path is not None:
-        await until(lambda: window.panels.history_bar.overview is not None)
+        await until(lambda: window.panels.timeline.page.rows)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()

@@ -118,7 +118,7 @@ class GraphDefinition:
 
     key:        never changed, because settings contain it
     lines:      selects the lines from the known series
-    caption:    written into the graph
+    caption:    written above the graph
     highest:    what the gutter calls the highest of several lines; "" for its name
     topic:      the subscription that it needs
     note:       an addition to the value of a line

@@ -25,7 +25,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 
-MIN_SPAN_NS: Final = 1_000_000_000
 """The shortest visible range: messages have no finer times."""
 _STEPS_S: Final = (
     *(0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5),
@@ -65,23 +64,6 @@ class TimeScale(NamedTuple):
         """Return the time at a position, limited to the visible range."""
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
-
-    def zoomed(self, factor: float, at_ns: int, bounds: tuple[int, int]) -> "TimeScale":
-        """Return the scale zoomed by `factor`. `at_ns` keeps its position; the range stays within `bounds`."""
-        first_ns, last_ns = bounds
-        span_ns = round(self.span_ns / factor)
-        span_ns = min(max(span_ns, MIN_SPAN_NS), max(MIN_SPAN_NS, last_ns - first_ns))
-        before = (at_ns - self.since_ns) / self.span_ns
-        return self._replace(since_ns=at_ns - round(span_ns * before)).within(span_ns, bounds)
-
-    def moved(self, by_ns: int, bounds: tuple[int, int]) -> "TimeScale":
-        """Return the scale moved by a duration, but not beyond `bounds`."""
-        return self._replace(since_ns=self.since_ns + by_ns).within(self.span_ns, bounds)
-
-    def within(self, span_ns: int, bounds: tuple[int, int]) -> "TimeScale":
-        """Return a scale of this length with the same start, or an earlier one if it would exceed `bounds`."""
-        since_ns = max(bounds[0], min(self.since_ns, bounds[1] - span_ns))
-        return self._replace(since_ns=since_ns, until_ns=since_ns + span_ns)
 
 
 def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:

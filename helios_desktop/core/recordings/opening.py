@@ -102,7 +102,7 @@ class Opener:
                 if _is_intact(reader):
                     manifest, remark = read_manifest(reader), version_remark(reader)
                     found = _Readable(path, manifest, _start_ns(reader, manifest))
-                    return replace(found, warning=remark) if remark == _LATER else replace(found, remark=remark)
+                    return replace(found, warning=remark) if remark == _LATER else found
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
         copy = self._rebuild(path, now_ns, progress, is_cancelled)

@@ -89,6 +89,30 @@ class Tasks:
             self._failed(error)
 
 
+class LatestTask:
+    """At most one of `tasks` at a time, for work that a newer request makes useless."""
+
+    def __init__(self, tasks: Tasks) -> None:
+        self._tasks = tasks
+        self._task: asyncio.Task[None] | None = None
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the last coroutine has neither ended nor been cancelled."""
+        return self._task is not None and not self._task.done()
+
+    def start(self, coroutine: Coroutine[Any, Any, Any]) -> None:
+        """Cancel the running coroutine, and start this one."""
+        self.cancel()
+        self._task = self._tasks.start(coroutine)
+
+    def cancel(self) -> None:
+        """Cancel the running coroutine, if there is one."""
+        if self._task is not None:
+            self._tasks.cancel(self._task)
+        self._task = None
+
+
 @asynccontextmanager
 async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> AsyncIterator[asyncio.Task[None]]:
     """Run a coroutine until the block is left. If it fails, the block is cancelled and raises its exception.

@@ -34,7 +34,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
     loop, cancelled = asyncio.get_running_loop(), threading.Event()
 
     def run() -> T:
-        is_cancelled.set(giving_way(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
+        is_cancelled.set(_giving_way(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
         return call()
 
     running = asyncio.ensure_future(asyncio.to_thread(run))
@@ -48,7 +48,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
         raise
 
 
-def giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
+def _giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
     """Return `should_stop` for a job of this thread. After each `SLICE_S`, it first lets the loop finish its turn.
 
     Painting takes the interpreter's lock hundreds of times, and would wait each time for a thread that computes.

@@ -215,6 +215,10 @@ class Timeline:
         found = {row.incident.key: row.incident for row in self._others if row.incident is not None}
         return sorted(found.values(), key=attrgetter("since_ns"))
 
+    def notes(self) -> list[Note]:
+        """Return all bookmarks and notes, oldest first."""
+        return [row.note for row in self._others if row.note is not None]
+
     def event(self, number: int) -> Event | None:
         """Return an event with its message as it arrived; None if it was dropped or deleted."""
         return self._index.kept.get(number) or (None if self._reader is None else self._reader.event(number))

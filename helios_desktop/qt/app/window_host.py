@@ -131,7 +131,10 @@ class WindowHost:
             await replay.close()
         else:
             self._navigator.open_file(replay, recording)
-            self._navigator.open_worst_incident()
+            if window.view.has_graphs:
+                self._navigator.select_time(None)
+            else:  # logs have no graphs that would give an overview
+                self._navigator.open_worst_incident()
             if warning:
                 window.show_error(warning)
 

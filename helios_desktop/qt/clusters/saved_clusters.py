@@ -23,8 +23,8 @@ from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.flat_button import FlatButton, RowButton
-from helios_desktop.qt.widgets.labels import Badge, Symbol, Text, plain_tip
+from helios_desktop.qt.widgets.buttons import RowButton, ToolButton
+from helios_desktop.qt.widgets.labels import Badge, Symbol, Text, plain_tip, show_kind
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
@@ -150,7 +150,7 @@ class SavedClusterRow(RowButton):
         self.saved_cluster = saved_cluster
         self._is_first = is_first
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
-        self.manage = FlatButton("Manage", opens=True)
+        self.manage = ToolButton("Manage", opens=True)
         """Opens the same menu as a right click."""
         self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
         self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
@@ -160,10 +160,9 @@ class SavedClusterRow(RowButton):
         self._place = place
         self._symbol = ""
         self._state = self._opened = ("", "")
-        self._mark, self._name, self._badge = Symbol(), Text(SEMIBOLD), Badge()
-        self._texts = address, state, age, last, length = Text(), Text(), Text(), Text(), Text()
-        self._button = FlatButton("Connect")
-        self._button.setFixedWidth(scaled(82))  # so that the columns of all rows are in line
+        self._mark, self._name, self._badge = Symbol(), Text("", SEMIBOLD), Badge()
+        self._texts = address, state, age, last, length = [Text("dim") for _text in range(5)]
+        self._button = ToolButton("Connect")
         self._button.clicked.connect(self.click)
         row = hbox(margins=(OUTDENT, 10, OUTDENT, 10))
         row.addLayout(vbox(hbox(self._name, self._badge, None), address, gap=4), 3)
@@ -198,17 +197,16 @@ class SavedClusterRow(RowButton):
         self.setAccessibleName(", ".join(word for word in words if word))
         theme, measures, is_selected = self._view.theme, measures_for(self.window().width()), self.is_selected
         muted, word = theme.text_secondary, saved_cluster.environment
-        self.set_fill(theme.surface if is_selected else None)
-        self._name.display(saved_cluster.name or gateways_text(saved_cluster), theme.text, measures.title)
+        show_kind(self, "selected" if is_selected else "")
+        self._name.display(saved_cluster.name or gateways_text(saved_cluster), measures.title)
         if saved_cluster.colour:
             self._badge.show_text(word, *environment_colours(theme, word, saved_cluster.colour))
         else:
             self._badge.show_text(word, theme.mark if is_production(word) else None, theme.text)
         self._mark.display(self._symbol, muted)
         for label, line in zip(self._texts, words[2:], strict=True):
-            label.display(line, muted, measures.body)
-        ink, fill = (theme.background, theme.text) if is_selected else (muted, theme.surface)
-        self._button.set_colours(ink, theme.text_tertiary, theme.accent, fill)
+            label.display(line, measures.body)
+        show_kind(self._button, "primary" if is_selected else "filled")
 
     @property
     def is_selected(self) -> bool:
@@ -249,7 +247,7 @@ class RecordingRow(RowButton):
         )
         self.setAccessibleName(f"{self._name}, {self._about}")
         self.setToolTip(plain_tip(str(recording.path)))
-        self._mark, self._texts = Symbol(), (Text(), Text(MEDIUM), Text(), Text())
+        self._mark, self._texts = Symbol(), (Text("dim"), Text("", MEDIUM), Text("dim"), Text("dim"))
         used, name, about, size = self._texts
         used.setFixedWidth(scaled(112))
         self.setLayout(hbox(used, self._mark, name, about, size, margins=(OUTDENT, 5, OUTDENT, 5), grows=about))
@@ -260,7 +258,7 @@ class RecordingRow(RowButton):
         theme, lines = self._view.theme, (self._used, self._name, self._about, size_text(self.recording.size_bytes))
         self._mark.display("document", theme.text_secondary)
         for label, line in zip(self._texts, lines, strict=True):
-            label.display(line, theme.text if label.weight is MEDIUM else theme.text_secondary)
+            label.display(line)
 
 
 def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:

@@ -9,13 +9,12 @@ from PySide6.QtGui import QColor, QFocusEvent, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QApplication,
     QFrame,
-    QHBoxLayout,
     QLineEdit,
     QListView,
+    QSizePolicy,
     QStyle,
     QStyledItemDelegate,
     QStyleOptionViewItem,
-    QVBoxLayout,
     QWidget,
 )
 from shiboken6 import isValid
@@ -23,17 +22,15 @@ from shiboken6 import isValid
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, fold
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
+from helios_desktop.qt.style.measures import MARGIN, scaled
+from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.widgets.dialogs import Index
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.dialogs import MEDIUM, Index
 from helios_desktop.qt.widgets.labels import make_label, show_text
 from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_background, draw_environment, draw_text, draw_text_before
 
-_WIDTH_PX: Final = 640
-_OUTSIDE_PX: Final = 24
-_TOP_PX: Final = 72
-_FIELD_PX: Final = 52
-_ROW_PX: Final = 34
-_HEADING_PX: Final = 30
+_MAX_ROWS: Final = 14
 _PAGE: Final = 10
 _MAX_RECENT: Final = 30
 _STAYS_OPEN: Final = frozenset({Qt.FocusReason.ActiveWindowFocusReason, Qt.FocusReason.PopupFocusReason})
@@ -132,9 +129,9 @@ class PaletteDelegate(QStyledItemDelegate):
         self.theme = theme
         self._model = model
 
-    def sizeHint(self, _option: QStyleOptionViewItem, index: Index) -> QSize:
+    def sizeHint(self, option: QStyleOptionViewItem, _index: Index) -> QSize:
         """Return the preferred size."""
-        return QSize(0, _HEADING_PX if self._model.entry(index.row()) is None else _ROW_PX)
+        return QSize(0, 2 * option.fontMetrics.height())
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw a cell."""
@@ -328,14 +325,9 @@ class Palette(QFrame):
 
     def _place(self) -> None:
         self.setGeometry(self._window.rect())
-        width = min(_WIDTH_PX, self.width() - 2 * _OUTSIDE_PX)
-        rows = self.model.rowCount()
-        wanted = sum(self.list.sizeHintForRow(row) for row in range(min(rows, 60)))
-        height = min(wanted, max(_ROW_PX, self.height() - _TOP_PX - _FIELD_PX - 3 * _OUTSIDE_PX), 14 * _ROW_PX)
+        rows = min(self.model.rowCount(), _MAX_ROWS)
         self.list.setVisible(rows > 0)
-        self.list.setFixedHeight(height)
-        body = height + 16 if rows else 0
-        self.box.setGeometry((self.width() - width) // 2, _TOP_PX, width, _FIELD_PX + body + 2)
+        self.box.setMaximumHeight(self.field.sizeHint().height() + 3 * PAD + rows * self.list.sizeHintForRow(0))
 
     def _build(self) -> None:
         self.setProperty("kind", "scrim")
@@ -355,17 +347,11 @@ class Palette(QFrame):
         self.list.clicked.connect(self.run)
         head = QFrame()
         head.setProperty("kind", "header")
-        head.setFixedHeight(_FIELD_PX)
-        row = QHBoxLayout(head)
-        row.setContentsMargins(20, 0, 20, 0)
-        row.addWidget(self._symbol)
-        row.addWidget(self.field, 1)
-        row.addWidget(self.count)
-        column = QVBoxLayout(self.box)
-        column.setContentsMargins(1, 1, 1, 1)
-        column.setSpacing(0)
-        column.addWidget(head)
-        column.addSpacing(4)
-        column.addWidget(self.list)
-        column.addStretch(1)
+        head.setLayout(hbox(self._symbol, self.field, self.count, margins=(20, PAD, 20, PAD), grows=self.field))
+        head.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Fixed)
+        self.list.setMinimumHeight(1)
+        self.box.setLayout(vbox(head, self.list, gap=4, margins=(1, 1, 1, 1)))
+        self.box.setMaximumWidth(scaled(MEDIUM))
+        column = vbox(self.box, None, grows=self.box)
+        self.setLayout(hbox(None, column, None, margins=(MARGIN, 3 * MARGIN, MARGIN, MARGIN), grows=column))
         self.field.installEventFilter(self)

@@ -9,10 +9,9 @@ from PySide6.QtWidgets import QGridLayout, QPushButton, QWidget
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, Commands, shown_keys
 from helios_desktop.qt.style.style_sheet import GAP
-from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
+from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
 
-_WIDTH_PX: Final = 720
 _COLUMNS: Final = 2
 _WITHOUT_MENU: Final = (("Copy the selection", "Ctrl+C"), ("Clear, close or go back", "Esc"))
 """The panel that has the focus handles these keys."""
@@ -22,7 +21,7 @@ class ShortcutsDialog(ModalDialog):
     """Lists the actions that have keys, by menu. It is deleted when it closes, since titles depend on the context."""
 
     def __init__(self, commands: Commands, parent: QWidget) -> None:
-        super().__init__("Keyboard shortcuts", parent, _WIDTH_PX)
+        super().__init__("Keyboard shortcuts", parent, MEDIUM)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         menus = QGridLayout()
         menus.setHorizontalSpacing(2 * PADDING)

@@ -5,33 +5,42 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from PySide6.QtCore import QPointF, QSize, Signal
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent
-from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QColor, QFont, QFontMetricsF
+from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, details_text, progress, summarise
-from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
-from helios_desktop.qt.style.style_sheet import BODY, GAP, SMALL, SPACE, TITLE
+from helios_desktop.qt.style.icons import ROLE_SYMBOLS
+from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
 from helios_desktop.qt.style.theme import Theme, theme_of, ui_font
+from helios_desktop.qt.widgets.announcements import announce
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.dialogs import stacked
-from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text, show_tip
-from helios_desktop.qt.widgets.painting import draw_text, draw_text_before
+from helios_desktop.qt.widgets.labels import (
+    Symbol,
+    Text,
+    make_label,
+    make_note,
+    show_health,
+    show_text,
+    show_tip,
+)
 
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]
-_ROW_PX: Final = 28
 _INSET: Final = 16
 _INDENT: Final = 40
 """From the edge to the text after a symbol."""
-_MAX_NAME_PX: Final = 130
+_LONG_NAME: Final = "a-long-member-name"
 _SYMBOLS: Final[dict[Outcome | Role, str]] = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "warning"}
 _SYMBOLS.update(ROLE_SYMBOLS.items())
 
@@ -58,7 +67,7 @@ class ConnectionTest(QWidget):
         self.button, self.copy = QPushButton(), QPushButton("Copy details")
         self.verdict = _VerdictBox()
         self.advice = make_note()
-        self.use_ssh = FlatButton("Or use etcd over SSH, which needs no local files", opens=True)
+        self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
         self._steps, self._members = stacked(spacing=0), stacked(spacing=0)
         self._members_title, self._advice_title = (
             make_label("Members", kind="heading"),
@@ -144,7 +153,6 @@ class ConnectionTest(QWidget):
         self.setAccessibleName("Connection test")
         self.button.clicked.connect(self._pressed)
         self.copy.clicked.connect(self._copy_details)
-        self.use_ssh.set_end_symbol("chevron_right")
         self.use_ssh.clicked.connect(self.ssh_requested)
         for title in (self._members_title, self._advice_title):
             title.setContentsMargins(_INSET, 14, _INSET, SPACE)
@@ -171,11 +179,11 @@ def _fill(column: QVBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | N
     metrics = QFontMetricsF(ui_font())
 
     def fits(name: str) -> bool:
-        return metrics.horizontalAdvance(name) <= _MAX_NAME_PX
+        return metrics.horizontalAdvance(name) <= metrics.horizontalAdvance(_LONG_NAME)
 
     shown = [row.name if names is None else names.fit(row.name, fits) for row in rows]
     for row, name in zip(rows, shown, strict=True):
-        column.addWidget(_ResultRow(row, name, max(map(metrics.horizontalAdvance, shown)) + 20))
+        column.addWidget(_ResultRow(row, name, max(map(metrics.horizontalAdvance, shown)) + GAP))
         if row.note:
             note = make_note(row.note)
             note.setFont(ui_font(SMALL))
@@ -194,22 +202,15 @@ class _ResultRow(QWidget):
 
     def __init__(self, row: SummaryRow, name: str, name_px: float) -> None:
         super().__init__()
-        self._row, self._name, self._name_px = row, name, name_px
+        symbol, first, middle, end = Symbol(), Text(), Text("dim"), make_label(row.end, kind="faint")
+        self.setLayout(hbox(symbol, first, middle, end, margins=(_INSET, 6, _INSET, 6), grows=middle))
+        symbol.display(_SYMBOLS[row.mark], _mark_colour(row.mark, theme_of(self)))
+        first.display(name)
+        first.setMinimumWidth(round(name_px) if row.middle else 0)
+        middle.display(row.middle)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self.setAccessibleName(", ".join(filter(None, (row.name, row.middle, row.end))))
         show_tip(self, row.name if name != row.name else "")
-
-    def sizeHint(self) -> QSize:
-        return QSize(0, _ROW_PX)
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        painter, theme, middle, row = QPainter(self), theme_of(self), self.height() / 2, self._row
-        draw_symbol(painter, _SYMBOLS[row.mark], QPointF(24, middle), _mark_colour(row.mark, theme))
-        right = draw_text_before(painter, QPointF(self.width() - _INSET, middle), row.end, theme.text_tertiary) - GAP
-        weight = QFont.Weight.Medium if row.mark is Outcome.FAILED and not row.middle else QFont.Weight.Normal
-        draw_text(painter, QPointF(_INDENT, middle), self._name, theme.text, BODY, weight, max(0, right - _INDENT))
-        left = _INDENT + self._name_px
-        draw_text(painter, QPointF(left, middle), row.middle, theme.text_secondary, width=max(0, right - left))
 
 
 class _VerdictBox(QFrame):
@@ -217,26 +218,19 @@ class _VerdictBox(QFrame):
 
     def __init__(self) -> None:
         super().__init__()
-        self.title, self.detail = make_note(kind="emphasis"), make_note()
-        self._outcome: Outcome | None = None
+        self._symbol, self.title, self.detail = Symbol(), make_note(kind="emphasis"), make_note()
         self.title.setFont(ui_font(TITLE, QFont.Weight.DemiBold))
-        self._column = stacked(self.title, self.detail)
-        self.setLayout(self._column)
+        self.setProperty("kind", "verdict")
+        head = hbox(self._symbol, self.title, grows=self.title)
+        self.setLayout(vbox(head, self.detail, gap=SPACE, margins=(_INSET, 14, GAP, 14)))
 
     def show_summary(self, summary: CheckSummary) -> None:
-        self._outcome = summary.outcome
+        theme, outcome = theme_of(self), summary.outcome
+        if outcome is not None and summary.title != self.title.text():
+            announce(self, f"{summary.title} {summary.detail}")
         show_text(self.title, summary.title)
         show_text(self.detail, summary.detail)
         self.detail.setVisible(bool(summary.detail))
-        self._column.setContentsMargins(_INSET if summary.outcome is None else _INDENT, 14, GAP, 14)
-        show_kind(self, "failure" if summary.outcome is Outcome.FAILED else "verdict")
-        for label in self.findChildren(QLabel):
-            label.style().polish(label)  # their colours depend on the kind of this frame
-        self.update()
-
-    def paintEvent(self, event: QPaintEvent) -> None:
-        super().paintEvent(event)
-        if self._outcome is not None:
-            theme = theme_of(self)
-            colour = {Outcome.FAILED: theme.on_critical, Outcome.NOTE: theme.warning}.get(self._outcome, theme.text)
-            draw_symbol(QPainter(self), _SYMBOLS[self._outcome], QPointF(24, self.title.y() + 11), colour)
+        show_health(self, Health.CRITICAL if outcome is Outcome.FAILED else Health.HEALTHY)
+        colour = theme.on_critical if outcome is Outcome.FAILED else _mark_colour(outcome or Outcome.OK, theme)
+        self._symbol.display("" if outcome is None else _SYMBOLS[outcome], colour)

@@ -1,22 +1,18 @@
 """Compares the data of all members, after saying what that costs them."""
 
-from typing import Final
-
 from PySide6.QtWidgets import QPushButton, QWidget
 
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.widgets.dialogs import ModalDialog
+from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
-
-_WIDTH_PX: Final = 560
 
 
 class CompareDialog(ModalDialog):
     """Closing the dialog cancels the comparison."""
 
     def __init__(self, parent: QWidget, monitor: Monitor, tasks: Tasks) -> None:
-        super().__init__("Compare data", parent, _WIDTH_PX)
+        super().__init__("Compare data", parent, NARROW)
         self._monitor = monitor
         self._tasks = tasks
         self.text = make_label(
@@ -26,11 +22,11 @@ class CompareDialog(ModalDialog):
         )
         self.text.setWordWrap(True)
         self.compare = QPushButton("Compare")
-        self.compare.setProperty("kind", "primary")
         self.compare.clicked.connect(self._start)
         self.body.addWidget(self.text)
-        self.footer.addStretch()
-        self.footer.addWidget(self.compare)
+        close = QPushButton("Close")
+        close.clicked.connect(self.reject)
+        self.add_buttons(close, self.compare, takes_enter=False)
 
     def _start(self) -> None:
         self.compare.setEnabled(False)

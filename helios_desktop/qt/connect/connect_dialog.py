@@ -229,7 +229,7 @@ class ConnectDialog(ModalDialog):
         columns.addWidget(self._fields)
         results = _scrolling(self.test)
         columns.addWidget(results, 1)
-        self.body.setContentsMargins(PADDING, 0, PADDING, 0)
+        self.body.setContentsMargins(PADDING, PADDING, PADDING, 0)
         self.body.setSpacing(0)
         self.body.addWidget(self.reason)
         self.reason.setContentsMargins(0, 0, 0, PAD)

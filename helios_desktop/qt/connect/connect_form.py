@@ -24,9 +24,10 @@ from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
 from helios_desktop.qt.connect.targets import plain_text_warning
+from helios_desktop.qt.widgets.announcements import announce
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.dialogs import file_to_open
 from helios_desktop.qt.widgets.fields import ColourButton, Segments
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
 
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
@@ -68,7 +69,7 @@ class ConnectForm(QWidget):
         self.keep = QCheckBox("Remember password")
         self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.colour = ColourButton()
-        self.more = FlatButton()
+        self.more = ToolButton()
         self._more_row = QWidget()
         self._column = QVBoxLayout(self)
         self.rows = self._make_rows()
@@ -122,6 +123,7 @@ class ConnectForm(QWidget):
             message = notes[name].text if notes[name].is_problem else message
         self.focus_row(name)
         self.rows[name].show_note(message, is_problem=True)
+        announce(self, message)
 
     def focus_row(self, name: str) -> None:
         """Bring a row into view, and give the focus to its field."""

@@ -3,21 +3,19 @@
 from collections.abc import Sequence
 from typing import Final
 
-from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QFont, QKeyEvent, QPainter, QPaintEvent, QPen, QShowEvent
-from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QSizePolicy, QWidget
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QKeyEvent, QShowEvent
+from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QWidget
 
 from helios_desktop.core.config.choices import DialogChoice
-from helios_desktop.qt.style.style_sheet import GAP, RADIUS, SMALL, SPACE
-from helios_desktop.qt.style.theme import theme_of, ui_font
+from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import stacked
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
-from helios_desktop.qt.widgets.painting import draw_background, draw_focus, draw_text
 
 LABEL_PX: Final = 120
 FIELD_PX: Final = 320
-_LINE_PX: Final = 30
-_CHOICE_PX: Final = 57
 _MIN_LINES: Final = 3
 _MAX_LINES: Final = 5
 _FRAME_PX: Final = 2 * (1 + 5) + 4
@@ -35,45 +33,14 @@ class ChoiceBar(QFrame):
         super().__init__()
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")
-        self.buttons = {choice: _ChoiceButton(choice) for choice in choices}
+        self.buttons = {choice: QRadioButton(choice.title) for choice in choices}
         group, row = QButtonGroup(self), QHBoxLayout(self)
-        row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(0)
-        for number, button in enumerate(self.buttons.values()):
+        row.setContentsMargins(PAD, GAP, PAD, GAP)
+        for number, (choice, button) in enumerate(self.buttons.items()):
+            button.setAccessibleDescription(choice.subtitle)
             group.addButton(button, number)
-            row.addWidget(button, 1)
+            row.addLayout(vbox(button, make_note(choice.subtitle), None, gap=SPACE), 1)
         group.idClicked.connect(lambda number: self.chosen.emit(choices[number]))
-
-
-class _ChoiceButton(QRadioButton):
-    def __init__(self, choice: DialogChoice) -> None:
-        super().__init__(choice.title)
-        self.setAccessibleDescription(choice.subtitle)
-        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-
-    def sizeHint(self) -> QSize:
-        return QSize(0, _CHOICE_PX)
-
-    def hitButton(self, _at: object) -> bool:
-        return True
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        painter, theme = QPainter(self), theme_of(self)
-        if self.isChecked():
-            draw_background(painter, QRectF(self.rect()), theme.dialog_button, RADIUS - 1)
-        if self.x() > 1:
-            painter.fillRect(0, 0, 1, self.height(), theme.hairline)
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(QPen(theme.text if self.isChecked() else theme.field_line, 1))
-        painter.setBrush(theme.field)
-        painter.drawEllipse(QPointF(20, 19), 7.5, 7.5)
-        if self.isChecked():
-            painter.setBrush(theme.text)
-            painter.drawEllipse(QPointF(20, 19), 3.5, 3.5)
-        width = self.width() - 36 - GAP
-        draw_text(painter, QPointF(36, 19), self.text(), theme.text, weight=QFont.Weight.Medium, width=width)
-        draw_text(painter, QPointF(36, 38), self.accessibleDescription(), theme.text_secondary, width=width)
-        draw_focus(painter, self, theme)
 
 
 class AddressField(QPlainTextEdit):
@@ -137,7 +104,9 @@ class FormRow(QWidget):
         self.label, self.note = make_label(text, kind="dim"), make_note(kind="faint")
         self.hint = hint
         self.label.setBuddy(field)
-        self.label.setFixedSize(LABEL_PX, _LINE_PX)
+        self.label.setFixedWidth(LABEL_PX)
+        self.label.setWordWrap(True)
+        self.label.setContentsMargins(0, GAP - 1, 0, 0)
         self.note.setFont(ui_font(SMALL))
         if text:
             field.setAccessibleName(text)

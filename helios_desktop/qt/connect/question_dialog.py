@@ -2,7 +2,6 @@
 
 import asyncio
 from functools import partial
-from typing import Final
 
 from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWidget
 
@@ -11,10 +10,9 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import theme_of
-from helios_desktop.qt.widgets.dialogs import ModalDialog, show_dialog
+from helios_desktop.qt.widgets.dialogs import MEDIUM, ModalDialog, show_dialog
 from helios_desktop.qt.widgets.labels import make_note
 
-_WIDTH_PX: Final = 660
 """Enough for a fingerprint on one line."""
 
 
@@ -27,7 +25,7 @@ class QuestionDialog(ModalDialog):
     def __init__(self, window: QWidget, cluster: str, question: Question) -> None:
         below = QApplication.activeModalWidget()
         title = "Password needed" if question.is_secret else "SSH needs a confirmation"
-        super().__init__(title, below if isinstance(below, ModalDialog) else window, _WIDTH_PX)
+        super().__init__(title, below if isinstance(below, ModalDialog) else window, MEDIUM)
         if isinstance(below, ModalDialog):
             below.finished.connect(self._move_to_window)
         self._window = window

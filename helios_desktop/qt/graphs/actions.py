@@ -18,13 +18,13 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.graphs.graph_list import show_latency, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.worker import Priority, Worker
 
 
 class GraphActions:
@@ -42,8 +42,8 @@ class GraphActions:
         """Return the actions of the window."""
         selection = self._panel.selection
         for key, title in selection.titles.items():
-            is_on = partial(self._panel.is_shown, key)
-            toggle = partial(self._panel.toggle, key)
+            is_on = partial(self._panel.shown.has, key)
+            toggle = partial(self._panel.shown.toggle, key)
             yield Action(
                 f"graph.{key}",
                 "Latency" if key == LATENCY else title,
@@ -70,7 +70,7 @@ class GraphActions:
         for key, title in panel.selection.titles.items():
             if key not in panel.selection.standard:
                 run, words = partial(toggle_in_view, panel, key), f"{key} metric"
-                yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.is_shown(key), synonyms=words)
+                yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.shown.has(key), synonyms=words)
         for rpc, statistics in panel.selection.latencies.items():
             for statistic in sorted(statistics):
                 run, title = partial(show_latency, panel, rpc, statistic), f"{rpc} {statistic}"
@@ -93,8 +93,8 @@ class GraphActions:
 
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         key = graph.definition.key
-        shown = self._panel.shown_keys
-        is_enlarged = self._panel.enlarged == key
+        shown = self._panel.shown.keys
+        is_enlarged = self._panel.shown.enlarged == key
         menu.addAction(
             "Show all graphs\tEsc" if is_enlarged else "Enlarge (Esc to go back)",
             partial(self._panel.enlarge, None if is_enlarged else key),
@@ -102,7 +102,7 @@ class GraphActions:
         if key in shown:  # an open node has graphs of its own
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
-            menu.addAction("Remove graph", partial(self._panel.toggle, key)).setEnabled(len(shown) > 1)
+            menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(shown) > 1)
             menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
@@ -122,41 +122,24 @@ class GraphActions:
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix(suffix)
-        dialog.fileSelected.connect(partial(self._write, content))
+        dialog.fileSelected.connect(lambda name: self._panel.tasks.start(self._write(content, Path(name))))
         dialog.open()
 
-    def _write(self, content: Callable[[], bytes], name: str) -> None:
-        path = Path(name)
-
-        def write() -> str:
-            try:
-                write_atomically(path, content())
-            except OSError as error:
-                return str(write_error(path, error))
-            return ""
-
-        def tell(problem: str) -> None:
-            if problem:
-                QMessageBox(QMessageBox.Icon.Warning, "Save graph", problem, parent=self._panel).open()
-
-        self._in_thread(write, tell)
-
-    def _in_thread(self, make: Callable[[], str], use: Callable[[str], None]) -> None:
-        worker = Worker(lambda _error: None, lambda: None)  # it reads no recording
-
-        def finish(text: str) -> None:
-            worker.close()
-            use(text)
-
-        worker.run(Priority.ROWS, make, finish)
+    async def _write(self, content: Callable[[], bytes], path: Path) -> None:
+        try:
+            await in_thread(lambda: write_atomically(path, content()))
+        except OSError as error:
+            QMessageBox(
+                QMessageBox.Icon.Warning, "Save graph", str(write_error(path, error)), parent=self._panel
+            ).open()
 
     # Which graphs
 
     def _move(self, key: str, by: int) -> None:
-        keys = self._panel.shown_keys
+        keys = self._panel.shown.keys
         index = keys.index(key)
         keys.insert(index + by, keys.pop(index))
-        self._panel.show_graphs(keys)
+        self._panel.shown.choose(keys)
 
     # Time range, copying
 
@@ -182,9 +165,13 @@ class GraphActions:
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
-        self._with_table(graph, "\t", lambda make: self._in_thread(make, copy_to_clipboard))
 
-    def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], None]) -> None:
+        async def copy(make: Callable[[], str]) -> None:
+            copy_to_clipboard(await in_thread(make))
+
+        self._with_table(graph, "\t", lambda make: self._panel.tasks.start(copy(make)))
+
+    def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
         """Pass on the function that makes the table, as soon as the whole time range is loaded."""
         if self._panel.is_loading:
             again = partial(self._with_table, graph, separator, use)
@@ -211,8 +198,8 @@ class GraphActions:
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
         name = "" if view.source is None else view.source.config.name
-        if graph.definition.key == LATENCY:  # the picture has no menus
+        if graph.definition.key == LATENCY:
             name += f"   {panel.selection.rpc} {panel.selection.statistic}"
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
         number = panel.graphs.index(graph)
-        return graph_picture(panel.drawn[number], panel.tables[number], caption)
+        return graph_picture(panel.drawn[number], panel.labels.title_of(graph), panel.labels.tables[number], caption)

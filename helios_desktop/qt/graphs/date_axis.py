@@ -10,7 +10,7 @@ from PySide6.QtGui import QFontMetrics, QPainter
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import GraphStyle
+from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 
 _ROOM_DIGITS: Final = 18

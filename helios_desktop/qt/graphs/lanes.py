@@ -3,6 +3,7 @@
 import math
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
+from functools import cache, partial
 from typing import Final, NamedTuple, TypeVar
 
 from PySide6.QtCore import QPointF, QRectF
@@ -32,13 +33,13 @@ from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.legend import GraphStyle
 from helios_desktop.qt.graphs.painting import (
     draw_dashes,
     draw_hatch,
     draw_horizontal_line,
     draw_text,
 )
+from helios_desktop.qt.graphs.placed_graph import MIN_BAND_PX, GraphStyle
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
@@ -47,7 +48,6 @@ from helios_desktop.qt.wording.leaders import leadership_text
 
 _BY_SEVERITY: Final = ("candidate", LOST_KIND, "leader", "unknown", "learner", "follower")
 """If several roles share one pixel, the first one in this order is drawn."""
-_MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 6.0
 _CROWDED_PX: Final = 30
 BELOW_LINE_PX: Final = 6
@@ -81,7 +81,7 @@ class Lanes:
     """
 
     def __init__(self) -> None:
-        self.lanes: Sequence[Lane] = ()
+        self._member_lanes: Callable[[], Sequence[Lane]] = tuple
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
         self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
@@ -94,7 +94,7 @@ class Lanes:
     def update(
         self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
     ) -> None:
-        """Compute the lanes for this time range. The members of `focus` have its cause."""
+        """Compute the lanes for this time range. `focus` is the incident whose faults are highlighted."""
         self._scale, self._focus = scale, focus
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
         off = visible_off_spans(periods, Topic.STATUS, scale)
@@ -103,10 +103,12 @@ class Lanes:
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
         visible = [lead for lead in self.leads if lead.since_ns < scale.until_ns]
         self.elections = crowded_elections(visible, _CROWDED_PX * scale.span_ns / scale.width_px)
-        self.lanes = [
-            Lane(node, health.members.get(node) or MemberHealth(node), parts)
-            for node, parts in member_lanes(periods, self.leads, scale.since_ns).items()
-        ]
+        self._member_lanes = cache(partial(_lanes_of, periods, self.leads, health, scale.since_ns))
+
+    @property
+    def lanes(self) -> Sequence[Lane]:
+        """The lane of each node. They are computed on demand, because a small window does not show them."""
+        return self._member_lanes()
 
     def paint(self, painter: QPainter, style: GraphStyle, lane: Lane | None, *, is_past: bool) -> None:
         """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
@@ -116,9 +118,8 @@ class Lanes:
             captions += self._paint_roles(painter, theme, lane)
         for left, right, lead in self._lead_boxes:
             if lead.leader is not None and (lane is None or lane.node == lead.leader):
-                draw_horizontal_line(
-                    painter, left, 0, right - left, theme.text_tertiary if is_past else theme.accent, 3
-                )
+                colour = theme.text_tertiary if is_past else style.colour_of(lead.leader)
+                draw_horizontal_line(painter, left, 0, right - left, colour, 3)
                 if right - left > _GAP_PX:
                     word = style.names.of(lead.leader) if lane is None else "leader"
                     texts = (with_term(word, lead.term), word)
@@ -143,7 +144,7 @@ class Lanes:
         for since_ns, until_ns, number in self.elections if lane is None or lane is self.lanes[0] else ():
             left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
             if lane is None:
-                draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.warning, 3)
+                draw_horizontal_line(painter, left, 0, max(MIN_BAND_PX, right - left), theme.warning, 3)
             yield Caption(left, math.inf, (count_text(number, "election"),), theme.warning_text, theme.background)
 
     def _paint_cause(self, painter: QPainter, style: GraphStyle, node: str) -> Iterator[Caption]:
@@ -156,9 +157,7 @@ class Lanes:
                 "cross": (theme.no_leader, theme.critical_text),
                 "warning": (theme.warning_band, theme.warning_text),
             }.get(fault_symbol(fault, focus), (theme.surface, theme.text))
-            painter.fillRect(
-                QRectF(left, BELOW_LINE_PX - height + 1, max(_MIN_LOST_PX, right - left), height - 1), fill
-            )
+            painter.fillRect(QRectF(left, BELOW_LINE_PX - height + 1, max(MIN_BAND_PX, right - left), height - 1), fill)
             yield Caption(left, math.inf, (fault.cause_text,), colour, fill)
 
     def _paint_roles(self, painter: QPainter, theme: Theme, lane: Lane) -> Iterator[Caption]:
@@ -183,7 +182,7 @@ class Lanes:
         for part in parts:
             if part.kind == LOST_KIND and part.since_ns < self._scale.until_ns:
                 left, right = self._scale.clip(part.since_ns), self._scale.clip(part.until_ns)
-                draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
+                draw_horizontal_line(painter, left, 0, max(MIN_BAND_PX, right - left), theme.critical, 3)
                 if not (self._focus and part.incident and self._focus.key == part.incident.key):
                     yield Caption(
                         left, math.inf if lane else right, (part.word,), theme.critical_text, theme.background
@@ -227,6 +226,15 @@ class Lanes:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
         known = () if lane is None else lane.parts
         return next((interval for interval in known if interval.since_ns <= at_ns < interval.until_ns), None)
+
+
+def _lanes_of(
+    periods: Sequence[Period], leads: Sequence[LeadershipInterval], health: ClusterHealth, since_ns: int
+) -> list[Lane]:
+    return [
+        Lane(node, health.members.get(node) or MemberHealth(node), parts)
+        for node, parts in member_lanes(periods, leads, since_ns).items()
+    ]
 
 
 def blind_since_ns(state: ClusterState) -> int | None:

@@ -9,14 +9,14 @@ from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixm
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow, LegendRow
-from helios_desktop.qt.graphs.legend import GraphStyle, Legend
+from helios_desktop.qt.graphs.placed_graph import GraphStyle, PlacedGraph
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
-_COLUMNS: Final = ("at the end", "000000", "000000")
+_COLUMNS: Final = ("at 00:00", "000000", "000000")
 """The columns of values have room for these texts at least."""
 _VALUE: Final = 1
 _PEAK: Final = 3
@@ -69,16 +69,16 @@ class LegendTable(QTableWidget):
         self.horizontalHeader().setSectionsClickable(False)
         self.cellClicked.connect(self._activate)
 
-    def show_rows(self, legend: Legend, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
+    def show_rows(self, placed: PlacedGraph, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
         """Show the `current` values of a graph under the title `when`, in this place of the parent."""
-        self._graph, px = legend.graph, legend.style.measures.axis + 1
-        self._rows = rows = legend.graph.legend_rows(leader)
+        self._graph, px = placed.graph, placed.style.measures.axis + 1
+        self._rows = rows = placed.graph.legend_rows(leader)
         row_px = ui_font(px).pixelSize() + 5
         titles = when.splitlines()
         fitting = place.height() // row_px - len(titles)
-        self.setAccessibleName(f"Values of {legend.graph.definition.title}")
+        self.setAccessibleName(f"Values of {placed.graph.definition.title}")
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
-        sender = rows[0].line.sender and f"from {legend.style.names.of(rows[0].line.sender)}"
+        sender = rows[0].line.sender and f"from {placed.style.names.of(rows[0].line.sender)}"
         self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
         if header.styleSheet() != (sheet := header_sheet(px - 1)):
@@ -92,29 +92,29 @@ class LegendTable(QTableWidget):
             place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + len(titles) * (not header.isHidden()))
         )
         self.show()
-        texts = [_texts(legend, row) for row in rows]
+        texts = [_texts(placed, row) for row in rows]
         for column, width in enumerate(_values_px(px)):
             widest = max(measure_text(line[column], px, _BOLD) for line in texts)
             title_px = 0 if column else measure_text(titles[-1], px - 1)
             self.setColumnWidth(column + 1, max(width, round(max(widest, title_px)) + _PADDING_PX))
         highest = max(range(len(rows)), key=lambda at: rows[at].peak or 0, default=-1)
         for number, row in enumerate(rows):
-            self._show_row(legend, number, row, px, is_highest=number == highest and len(rows) > 1)
+            self._show_row(placed, number, row, px, is_highest=number == highest and len(rows) > 1)
         if (highest, fitting) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
             self._scrolled_for = highest, fitting
             self.updateGeometries()  # the scroll bar does not know the new rows yet
             self.scrollTo(self.model().index(highest, 0))
 
-    def _show_row(self, legend: Legend, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
-        graph, style, theme = legend.graph, legend.style, legend.style.theme
-        colour, stroke = legend.pen_of(row.line)
+    def _show_row(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
+        graph, style, theme = placed.graph, placed.style, placed.style.theme
+        colour, stroke = placed.pen_of(row.line)
         is_hidden = graph.isolated not in (None, row.line.name)
         has_stroke = _has_strokes(style) and row.line.is_member
         room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
         statistic = row.line.name.removeprefix(row.line.member)
         name = fit_name(style.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
         values = (row.value, row.usual, row.peak)
-        texts = [name + statistic, *_texts(legend, row)]
+        texts = [name + statistic, *_texts(placed, row)]
         for column, (text, value) in enumerate(zip(texts, (None, *values), strict=True)):
             if (item := self.item(number, column)) is None:
                 self.setItem(number, column, item := QTableWidgetItem())
@@ -156,8 +156,8 @@ class LegendTable(QTableWidget):
             super().keyPressEvent(event)
 
 
-def _texts(legend: Legend, row: LegendRow) -> list[str]:
-    text = legend.graph.definition.value_text
+def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
+    text = placed.graph.definition.value_text
     value, *others = ("\N{EN DASH}" if number is None else text(number) for number in (row.value, row.usual, row.peak))
     return ["leader" if row.is_leader else value, *others]
 

@@ -1,6 +1,7 @@
 """The graphs and what the user does with them: drag, wheel, pointer and keys."""
 
 from functools import partial
+from itertools import islice
 from typing import Any, Final
 
 from PySide6.QtCore import QEvent, QObject, QPointF, QSettings, Qt, QTimer, Signal
@@ -16,6 +17,7 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.periods import IncidentMark
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.canvas import GraphCanvas
 from helios_desktop.qt.graphs.lanes import event_at
 from helios_desktop.qt.graphs.time_range import range_after_key
@@ -42,15 +44,14 @@ class GraphsPanel(GraphCanvas):
     range_selected = Signal(object)
     """The user selected this time range, in epoch nanoseconds; None for the present."""
 
-    def __init__(self, view: ViewContext, settings: QSettings) -> None:
-        super().__init__(view, settings)
+    def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
+        super().__init__(view, settings, tasks)
         self._announced: Span | None = None
         self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
         self._settled.timeout.connect(self._announce_range)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         view.navigator.changed.connect(self.redraw)
         view.navigator.present_requested.connect(self.range.reset)
-        view.navigator.present_requested.connect(self.unpin)
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:
@@ -64,10 +65,10 @@ class GraphsPanel(GraphCanvas):
 
     def unpin(self) -> None:
         """Pin no time."""
-        self.pin(None)
+        self.view.navigator.select_time(None)
 
     def _pin_at(self, at_ns: int) -> None:
-        self.pin(at_ns)
+        self.view.navigator.select_time(at_ns)
         self.pinned.emit(at_ns)
 
     def _reset(self) -> None:
@@ -126,7 +127,7 @@ class GraphsPanel(GraphCanvas):
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
         """Return the graph at this position, or None."""
-        return next((legend.graph for legend in self.drawn if legend.area.top() <= at.y() < legend.area.bottom()), None)
+        return next((placed.graph for placed in self.drawn if placed.area.top() <= at.y() < placed.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:
         at_ns, lane = box.place(at)
@@ -147,24 +148,23 @@ class GraphsPanel(GraphCanvas):
         return graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Arrows move the range, with Shift the pointer, which Enter pins; plus and minus zoom, 0 and Escape reset."""
+        """Arrows move the selected time, and with Shift the range; plus and minus zoom, 0 and Escape reset."""
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
         is_own_range = self.range.selected is not None and not self.view.is_past_incident
-        if key == Qt.Key.Key_Escape and self.enlarged is not None:
+        if key == Qt.Key.Key_Escape and self.shown.enlarged is not None:
             self.enlarge(None)
         elif key == Qt.Key.Key_Escape and self.visible_time(self.pinned_ns):
             self.unpin()
         elif key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
             self._reset()
-        elif key in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and self.pointed_ns is not None:
-            self._pin_at(self.pointed_ns)
-        elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and is_shifted:
+        elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and not is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
-            at_ns = (self.pointed_ns or self.scale.until_ns) + step_ns
+            at_ns = (self.visible_time(self.pinned_ns) or self.scale.until_ns) + step_ns
             sample_ns = next((graph.sample_time(at_ns) for graph in self.graphs), at_ns)
             at_ns = sample_ns if abs(sample_ns - at_ns) < abs(step_ns) // 2 else at_ns
-            self._point_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
+            self._point_at(None)
+            self._pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
         elif (moved := range_after_key(key, view)) is not None:
             self.range.select(*moved)
         else:
@@ -180,11 +180,15 @@ class GraphsPanel(GraphCanvas):
         for note in self.notes:
             if self.visible_time(note.at_ns) and self._is_near(note.at_ns, at_ns):
                 return note.text or "Bookmark"
+        bands = (
+            band for band in self._style.bands if self._is_near(min(max(at_ns, band.since_ns), band.until_ns), at_ns)
+        )
+        words = [band.text or "No data" for band in islice(bands, 1)]
         if mark := self._mark_at(at_ns):
-            return mark.incident.text()
-        if graph is None:
-            return ""
-        return "\n".join(f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
+            words.append(mark.incident.text())
+        elif graph is not None:
+            words += (f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
+        return "\n".join(words)
 
     def _event_at(self, at_ns: int, lane: int) -> int | None:
         source = self.view.source

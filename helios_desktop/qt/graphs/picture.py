@@ -4,18 +4,18 @@ from PySide6.QtCore import QPoint, QRect, QSize, Qt
 from PySide6.QtGui import QImage, QPainter, QRegion
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.qt.graphs.legend import AXIS_PX, GAP_PX, Legend
 from helios_desktop.qt.graphs.painting import draw_text
+from helios_desktop.qt.graphs.placed_graph import AXIS_PX, GAP_PX, PlacedGraph
 from helios_desktop.qt.graphs.stack import GraphStack
 
 
-def graph_picture(shown: Legend, table: QWidget, caption: str) -> QImage:
+def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen."""
     stack, style, data = GraphStack(None), shown.style, shown.graph.data
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
-    size = QSize(round(shown.area.right()), round(shown.area.height()) + GAP_PX + AXIS_PX)
+    size = QSize(round(shown.area.right()), round(shown.area.height()) + title.height() + GAP_PX + AXIS_PX)
     (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
-    legend = Legend(shown.graph, area, style)
+    legend = PlacedGraph(shown.graph, area, style)
     stack.draw([legend], data.scale, style, data.now_ns)
     picture = QImage(
         (size + QSize(style.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
@@ -25,6 +25,7 @@ def graph_picture(shown: Legend, table: QWidget, caption: str) -> QImage:
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
         legend.paint(painter)
+        title.render(painter, QPoint(), QRegion(), QWidget.RenderFlag.DrawChildren)
         draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, style.theme.text_secondary, style.measures.body)
         if not table.isHidden():
             at = table.pos() + QPoint(0, round(area.top() - shown.area.top()))

@@ -1,27 +1,21 @@
 """One graph, drawn by pyqtgraph. This module is imported after the first paint."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, Final
 
 import numpy as np
 import pyqtgraph as pg
-from PySide6.QtCore import QPointF, QRectF, Qt
+from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QGraphicsWidget
 
-from helios_desktop.core.graphs.bands import label_order, label_sides
-from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, merged_spans, only, split_at
-from helios_desktop.core.model.event_types import SUBSCRIPTIONS
-from helios_desktop.core.model.formatting import clock_style, time_text
+from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, merged_spans, split_at
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import GAP_PX, MAX_BAND_LABELS, NAME_GAP_PX, Legend
+from helios_desktop.qt.graphs.placed_graph import GAP_PX, MIN_BAND_PX, NAME_GAP_PX, PlacedGraph
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.painting import measure_text
 
 _MARGIN_PX: Final = GAP_PX // 2
-_MAX_NOTE_LABELS: Final = 10
-_MIN_BAND_PX: Final = 3
 
 
 def _data_item() -> Any:
@@ -29,14 +23,9 @@ def _data_item() -> Any:
 
 
 class Plot:
-    """The `item` of a graph. The y of its `box` is `AxisRange.position`.
+    """The `item` of a graph. The y of its `box` is `AxisRange.position`."""
 
-    labels: the words in the plot, and where they are in its `area`. No line passes through them
-    """
-
-    def __init__(
-        self,
-    ) -> None:
+    def __init__(self) -> None:
         self.left: Any = pg.AxisItem("left", pen=pg.mkPen(None), maxTickLength=0)
         self.item: Any = pg.PlotItem(axisItems={"left": self.left}, enableMenu=False)
         self.box: Any = self.item.getViewBox()
@@ -48,17 +37,15 @@ class Plot:
         self.left.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
         self._used = Counter[str]()
-        self.labels: list[tuple[str, QRectF]] = []
 
     @property
     def area(self) -> QRectF:
         """The part of the scene from the lowest to the highest value. The box has a margin above and below it."""
         return QRectF(self.box.mapRectToScene(self.box.rect())).adjusted(0, _MARGIN_PX, 0, -_MARGIN_PX)
 
-    def draw(self, legend: Legend, *, is_effect: bool) -> None:
-        """Show the graph of this legend. If `is_effect`, outages are labelled."""
-        self._is_effect = is_effect
-        self._legend, graph, style, area = legend, legend.graph, legend.style, legend.area
+    def draw(self, placed: PlacedGraph) -> None:
+        """Show this graph."""
+        self._placed, graph, style, area = placed, placed.graph, placed.style, placed.area
         axis, scale = graph.axis, graph.data.scale
         self._used.clear()
         low, top = axis.position(np.array([axis.low, axis.top]))
@@ -66,8 +53,8 @@ class Plot:
         margin = (_MARGIN_PX + 0.5) * self._pixel[1]
         self.left.setLogMode(axis.is_log)
         self.box.setRange(xRange=[at / NS for at in scale[:2]], yRange=(low - margin, top + margin), padding=0)
-        self.box.updateMatrix()  # now, since a new label takes its size from it
-        ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
+        self.box.updateMatrix()  # now, since the items take their sizes from it
+        ticks = [(low + share * (top - low), text) for share, text in placed.ticks()]
         self.left.setTickFont(ui_font(style.measures.axis))
         self.left.setTextPen(style.theme.text_tertiary)
         self.left.setTicks([ticks])
@@ -75,12 +62,11 @@ class Plot:
             self._rule(position, 0, pg.mkPen(style.theme.hairline))
         for marker in style.markers:
             # On the same pixel as its part in the lanes.
-            pen = pg.mkPen(marker.colour, dash=[2, 3] if marker.text else None)
+            pen = pg.mkPen(marker.colour, dash=[2, 3] if marker.is_note else None)
             self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pen)
         self._draw_regions()
         self._draw_band()
         self._draw_lines()
-        self._draw_labels()
         for kind, items in self._items.items():
             for number, item in enumerate(items):
                 item.setVisible(number < self._used[kind])
@@ -106,13 +92,13 @@ class Plot:
             region = self._item("region", 0, lambda: pg.LinearRegionItem(movable=False, pen=pg.mkPen(None)))
             region.setBrush(brush)
             region.setSpan(_MARGIN_PX / self.box.height(), 1 - _MARGIN_PX / self.box.height())
-            until_s = max(min(until_s, last_s), since_s + _MIN_BAND_PX * self._pixel[0])
+            until_s = max(min(until_s, last_s), since_s + MIN_BAND_PX * self._pixel[0])
             region.setRegion((max(since_s, first_s), until_s))
 
     def _draw_regions(self) -> None:
-        graph, style = self._legend.graph, self._legend.style
+        graph, style = self._placed.graph, self._placed.style
         theme, spans = style.theme, [(band.since_ns / NS, band.until_ns / NS) for band in style.bands]
-        near_s = _MIN_BAND_PX * self._pixel[0]
+        near_s = MIN_BAND_PX * self._pixel[0]
         for since_s, until_s in merged_spans((*graph.gaps(spans), *spans), near_s):
             self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
         proved = filter(None, (band.proved_ns for band in style.bands))
@@ -122,13 +108,13 @@ class Plot:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
 
     def _draw_band(self) -> None:
-        bounds = {line.line.key.stat: line.points for line in self._legend.graph.lines if line.line.key.is_bound}
+        bounds = {line.line.key.stat: line.points for line in self._placed.graph.lines if line.line.key.is_bound}
         if bounds.keys() != {"min", "max"}:
             return
         edges = band_edges(bounds["min"], bounds["max"])
         if edges[0].joins.any():
             fill = self._item("band", 0, lambda: pg.FillBetweenItem(_data_item(), _data_item()))
-            colour = QColor(self._legend.style.theme.text_tertiary)
+            colour = QColor(self._placed.style.theme.text_tertiary)
             colour.setAlphaF(0.12)
             fill.setBrush(colour)
             for curve, edge in zip(fill.curves, edges, strict=True):
@@ -137,19 +123,14 @@ class Plot:
 
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
-        graph, theme = self._legend.graph, self._legend.style.theme
+        graph, theme = self._placed.graph, self._placed.style.theme
         (high,) = graph.axis.position(np.array([graph.definition.high]))  # log mode does not map an `InfiniteLine`
         if graph.definition.high < graph.axis.top:
             self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
-            colour, stroke = self._legend.pen_of(line.line)
-            points = line.points
-            is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
-            parts = (
-                *split_at(only(points, ~is_future), graph.definition.high, graph.axis.position),
-                only(points, is_future),
-            )
-            for part, part_colour in zip(parts, (colour, theme.warning, theme.mark), strict=True):
+            colour, stroke = self._placed.pen_of(line.line)
+            parts = split_at(line.points, graph.definition.high, graph.axis.position)
+            for part, part_colour in zip(parts, (colour, theme.warning), strict=True):
                 if len(part.x):
                     self._curve(part, part_colour, stroke)
         if graph.reading.point is not None and graph.reading.is_high:
@@ -175,65 +156,7 @@ class Plot:
         self._set_data(dots, x, y, pen=None, symbol="o", symbolSize=px, symbolPen=None, symbolBrush=colour)
 
     def _set_data(self, item: Any, x: Array, values: Array, **options: object) -> None:
-        axis = self._legend.graph.axis
+        axis = self._placed.graph.axis
         # Log mode would leave out a 0, so it is raised to the bottom of the axis.
         item.setData(x, np.maximum(values, axis.low) if axis.is_log else axis.position(values), **options)
         item.setLogMode(False, axis.is_log)
-
-    def _draw_labels(self) -> None:
-        graph, style, area = self._legend.graph, self._legend.style, self._legend.area
-        theme, definition, scale = style.theme, graph.definition, graph.data.scale
-        self.labels, px = [], ui_font(style.measures.axis).pixelSize()
-        rows = range(round(area.height()) - px, px // 2, -6)
-        if definition.topic is not None:
-            for span in graph.off:
-                since = time_text(span.since_ns, clock_style(style.times))
-                text, x = (
-                    f"You turned off {SUBSCRIPTIONS[definition.topic].name} at {since}.",
-                    scale.clip(span.since_ns),
-                )
-                self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
-        for band in label_order(style.bands)[:MAX_BAND_LABELS] if self._is_effect else ():
-            sides = label_sides(band, style.bands, scale, measure_text(band.text, style.measures.axis))
-            self._label(band.text, style.label_colour(band), sides, rows)
-        for note in [marker for marker in style.markers if marker.text][-_MAX_NOTE_LABELS:]:
-            x = scale.x_of(note.at_ns)
-            self._label(note.text, theme.text_secondary, [(x, -1), (x, 1)], rows[::-1])
-        if not graph.lines:
-            return
-        edges = [(0, 1), (area.width(), -1)]
-        if definition.high < graph.axis.top:
-            y = area.height() * (1 - graph.axis.share(definition.high))
-            self._label(definition.high_text, theme.text_tertiary, edges[::-1], [y - px + 2, y + px])
-        words = (
-            definition.title if self._legend.is_title_cut else "",
-            "Log scale" if graph.axis.is_log else "",
-            definition.caption,
-        )
-        for text in filter(None, words):
-            self._label(text, theme.text_tertiary, edges, [px + 2, area.height() - px])
-
-    def _label(self, text: str, colour: QColor, sides: Iterable[tuple[float, int]], rows: Iterable[float]) -> None:
-        """Write at the first free place, if there is one. `sides` has an x in pixels, and -1 or 1 for left or right."""
-        graph, style, size = self._legend.graph, self._legend.style, self._legend.area.size()
-        font, width, scale = ui_font(style.measures.axis), measure_text(text, style.measures.axis), graph.data.scale
-        marks = [scale.x_of(marker.at_ns) for marker in style.markers]
-        lefts = [x + direction * _MARGIN_PX - width * (direction < 0) for x, direction in sides]
-        for left in sorted(lefts, key=lambda left: any(left - 3 <= x <= left + width + 3 for x in marks)):
-            since_ns, until_ns = scale.at(left - 3), scale.at(left + width + 3)
-            values = [extents(line.points, since_ns / NS, until_ns / NS) for line in graph.lines]
-            bottoms, tops = size.height() * (1 - graph.axis.shares(np.hstack([np.empty((2, 0)), *values])))
-            for y in rows:
-                place = QRectF(left, y - font.pixelSize() / 2 - 2, width, font.pixelSize() + 4)
-                is_taken = any(place.adjusted(-6, 0, 6, 0).intersects(other) for _text, other in self.labels)
-                is_crossed = ((tops <= place.bottom()) & (bottoms >= place.top())).any()
-                if QRectF(QPointF(), size).contains(place) and not is_taken and not is_crossed:
-                    label = self._item("label", 2, lambda: pg.TextItem(anchor=(0.5, 0.5)))
-                    label.setFont(font)
-                    label.setText(text, colour)
-                    label.setPos(
-                        scale.at(place.center().x()) / NS,
-                        self.box.viewRange()[1][1] - (y + _MARGIN_PX) * self._pixel[1],
-                    )
-                    self.labels.append((text, place))
-                    return

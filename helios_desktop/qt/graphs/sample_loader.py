@@ -11,8 +11,9 @@ from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.system.tasks import LatestTask, Tasks
+from helios_desktop.qt.journal_file import read_journal
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.worker import JournalWorker, Priority
 
 _MAX_ZOOM: Final = 8
 """If the user zooms in further, the smaller range is read, which frees the memory of the rest."""
@@ -27,14 +28,13 @@ class SampleLoader:
     Use it in the window's thread, and `close` it. If the file cannot be read, it stays empty; the timeline shows why.
     """
 
-    def __init__(self, changed: Callable[[], None]) -> None:
+    def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._worker: JournalWorker | None = None
+        self._reading, self._reading_start = LatestTask(tasks), LatestTask(tasks)
         self._path: Path | None = None
         self._range = (0, 0)
         self.periods: Sequence[Period] = ()
         self.is_loading = False
-        self._is_reading_span = False
         self.first_ns: int | None = None
         """When the recording begins, as soon as that is known."""
 
@@ -44,26 +44,23 @@ class SampleLoader:
             self.close()
             self._path = path
             if path is not None:
-                self._worker = JournalWorker(path, self._fail)
-                self._read_span()
+                self._reading_start.start(self._read_start(path))
 
     def close(self) -> None:
-        """Close the file, and forget what was read."""
-        self._forget()
-        worker, self._worker, self._path = self._worker, None, None
-        self.first_ns, self._is_reading_span = None, False
-        if worker is not None:
-            worker.close()
+        """Stop reading, and drop what was read."""
+        self._clear()
+        self._reading_start.cancel()
+        self._path = self.first_ns = None
 
-    def known(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
-        """Return what is known about the visible range, oldest first. What is missing is being loaded."""
+    def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
+        """Start to load what is missing in the visible range, and return the known periods, oldest first."""
         now_ns = view.now_ns
         since_ns = start_of(source.series, now_ns)
         if self.first_ns is None:
             since_ns = min((since_ns, *(spans[0].since_ns for spans in view.state.role_spans.values() if spans)))
         memory = period_in_memory(source, since_ns, now_ns)
         if not view.is_replay and scale.since_ns >= since_ns:
-            self._forget()
+            self._clear()
             return (memory,)
         end_ns = _NO_END if view.live is None else view.live.now_ns()
         self._load(scale.since_ns, scale.until_ns if view.is_replay else min(scale.until_ns, since_ns), end_ns)
@@ -71,9 +68,8 @@ class SampleLoader:
         recorded = [period for period in self.periods if period.until_ns > scale.since_ns or not self.is_loading]
         return combined(recorded, memory, is_replay=view.is_replay)
 
-    def _forget(self) -> None:
-        if self._worker is not None and self.is_loading:
-            self._worker.forget()
+    def _clear(self) -> None:
+        self._reading.cancel()
         self._range, self.periods, self.is_loading = (0, 0), (), False
 
     def _load(self, since_ns: int, until_ns: int, end_ns: int) -> None:
@@ -87,34 +83,24 @@ class SampleLoader:
         # While the file grows, a little at its end is always missing. The clock has moved on since `until_ns` was read.
         max_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
         is_known = known_since_ns <= since_ns and until_ns - known_until_ns <= max_missing_ns
-        if self.first_ns is None and not self._is_reading_span:
-            self._read_span()  # the file of a new cluster was still empty
+        if self._path is None:
+            return
+        if self.first_ns is None and not self._reading_start.is_running:
+            self._reading_start.start(self._read_start(self._path))  # the file of a new cluster was still empty
         if self.first_ns is None or length_ns <= 0 or until_ns <= self.first_ns:
             return
         if is_known and known_until_ns - known_since_ns <= _MAX_ZOOM * length_ns:
             return
         self._range = since_ns - length_ns // 2, min(until_ns + length_ns // 2, end_ns)
         self.is_loading = True
-        if self._worker is not None:
-            self._worker.forget()
-            query = partial(read_periods, since_ns=self._range[0], until_ns=self._range[1])
-            self._worker.ask(Priority.COUNTS, query, self._set_periods)
+        self._reading.start(self._read(self._path, *self._range))
 
-    def _set_periods(self, periods: Sequence[Period]) -> None:
-        self.periods, self.is_loading = periods, False
-        self._changed()
-
-    def _read_span(self) -> None:
-        if self._worker is not None:
-            self._is_reading_span = True
-            self._worker.ask(Priority.ROWS, JournalReader.span_ns, self._set_span)
-
-    def _set_span(self, span_ns: tuple[int, int] | None) -> None:
-        self._is_reading_span = False
-        if span_ns is not None:
-            self.first_ns = span_ns[0]
-            self._changed()
-
-    def _fail(self, _error: Exception) -> None:
+    async def _read(self, path: Path, since_ns: int, until_ns: int) -> None:
+        self.periods = await read_journal(path, partial(read_periods, since_ns=since_ns, until_ns=until_ns)) or ()
         self.is_loading = False
         self._changed()
+
+    async def _read_start(self, path: Path) -> None:
+        if span_ns := await read_journal(path, JournalReader.span_ns):
+            self.first_ns = span_ns[0]
+            self._changed()

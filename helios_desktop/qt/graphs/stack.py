@@ -8,13 +8,13 @@ from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtGui import QMouseEvent
 from PySide6.QtWidgets import QGraphicsScene, QGraphicsWidget, QWidget
 
-from helios_desktop.core.graphs.definitions import COMMIT_RATE
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.date_axis import DateAxis
-from helios_desktop.qt.graphs.legend import AXIS_PX, GraphStyle, Legend
+from helios_desktop.qt.graphs.placed_graph import AXIS_PX, TITLE_PX, GraphStyle, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.time_box import TimeBox
+from helios_desktop.qt.style.measures import scaled
 
 
 class GraphStack(pg.GraphicsLayoutWidget):
@@ -30,7 +30,6 @@ class GraphStack(pg.GraphicsLayoutWidget):
         # Items invalidate themselves while they are painted, which would paint each frame four times.
         self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
         self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
-        self.ci.setSpacing(0)
         self.box: Any = TimeBox()
         self.scene().addItem(self.box)
         self.axis, self.plots = DateAxis(self.box), list[Plot]()
@@ -40,7 +39,8 @@ class GraphStack(pg.GraphicsLayoutWidget):
         while len(self.plots) < count:
             self.plots.append(Plot())
             self.ci.addItem(self.plots[-1].item, len(self.plots), 0)
-        self.ci.setContentsMargins(0, lanes_px, 0, AXIS_PX)
+        self.ci.setSpacing(scaled(TITLE_PX))
+        self.ci.setContentsMargins(0, lanes_px + scaled(TITLE_PX), 0, AXIS_PX)
         for number, plot in enumerate(self.plots):
             plot.item.setVisible(number < count)
             plot.left.setWidth(gutter)
@@ -53,13 +53,12 @@ class GraphStack(pg.GraphicsLayoutWidget):
             QGraphicsWidget.layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
-    def draw(self, legends: Sequence[Legend], scale: TimeScale, style: GraphStyle, now_ns: int) -> None:
-        """Draw a plot for each legend, and the time axis. Relative times are counted back from `now_ns`."""
+    def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: int) -> None:
+        """Draw a plot for each graph, and the time axis. Relative times are counted back from `now_ns`."""
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)
-        effects = [legend for legend in legends if legend.graph.definition.key == COMMIT_RATE] or legends[-1:]
-        for plot, legend in zip(self.plots, legends, strict=False):
-            plot.draw(legend, is_effect=legend in effects)
+        for plot, placed in zip(self.plots, graphs, strict=False):
+            plot.draw(placed)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Pass on only the left button. A context menu takes the release, which pyqtgraph would wait for."""

@@ -6,11 +6,11 @@ from typing import Any, Final
 
 import pyqtgraph as pg
 from PySide6.QtCore import QPointF, Qt, Signal
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.theme import Theme
 
-_DRAG_PX: Final = 4
 _WHEEL_STEP: Final = 120
 
 
@@ -25,7 +25,7 @@ class TimeBox(pg.ViewBox):
     def __init__(self) -> None:
         super().__init__(enableMenu=False, defaultPadding=0, invertY=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setZValue(1)
-        self._lines: list[Any] = [pg.InfiniteLine() for _name in ("replay", "pointer", "pin")]
+        self._lines: list[Any] = [pg.InfiniteLine() for _name in ("pointer", "pin")]
         self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
         self._selection.setOpacity(0.2)
         for item in (self._selection, *self._lines):
@@ -33,8 +33,8 @@ class TimeBox(pg.ViewBox):
             item.hide()
 
     def show_times(self, times_ns: Sequence[int | None], theme: Theme) -> None:
-        """Draw a line at the time of a replay, at the pointer and at the pinned time, unless it is None."""
-        colours = (theme.accent, theme.text_tertiary, theme.accent)
+        """Draw a line at the pointer and at the selected time, unless it is None."""
+        colours = (theme.text_tertiary, theme.accent)
         for line, at_ns, colour in zip(self._lines, times_ns, colours, strict=True):
             line.setVisible(at_ns is not None)
             line.setValue((at_ns or 0) / NS)
@@ -64,7 +64,7 @@ class TimeBox(pg.ViewBox):
         self._selection.setVisible(axis is None and not event.isFinish())
         if axis is not None:
             self.selected.emit(start_s + last_s - at_s, end_s + last_s - at_s)
-        elif event.isFinish() and abs(places[2].x() - places[0].x()) < _DRAG_PX:
+        elif event.isFinish() and abs(places[2].x() - places[0].x()) < QApplication.startDragDistance():
             self.clicked.emit(places[0])
         elif event.isFinish():
             self.selected.emit(*self._selection.getRegion())

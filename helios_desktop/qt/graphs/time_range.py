@@ -24,8 +24,8 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
-from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form
-from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.labels import make_note, show_text
 
 EVERYTHING: Final = 0
@@ -37,7 +37,6 @@ _MARGIN_PX: Final = 4
 """Before the first data, which the edge of the graph would hide."""
 _MIN_LENGTH_S: Final = 1.0
 _SETTING: Final = "range"
-_WIDTH_PX: Final = 440
 
 
 class VisibleRange(QObject):
@@ -57,6 +56,7 @@ class VisibleRange(QObject):
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self.selected: Span | None = None
         self.recorded: Span | None = None
+        self._opens_whole = False
         self._room_s: int | None = self.length_s
         """The length that the data of a new cluster needs; None once the user has chosen a length."""
 
@@ -66,7 +66,17 @@ class VisibleRange(QObject):
         if self.recorded is None:
             return min(self.length_s, self._room_s or self.length_s)
         is_short = self.recorded[1] - self.recorded[0] <= self.length_s
-        return EVERYTHING if is_short else self.length_s
+        return EVERYTHING if is_short or self._opens_whole else self.length_s
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether all data is shown."""
+        return self.selected is None and self.shown_length_s == EVERYTHING
+
+    def begin(self, *, is_file: bool) -> None:
+        """Begin with another cluster or file. A file is shown whole until the user chooses a length."""
+        self._opens_whole = is_file
+        self.reset()
 
     @property
     def has_chosen_length(self) -> bool:
@@ -77,6 +87,7 @@ class VisibleRange(QObject):
         """Show the last `length_s` seconds."""
         self._settings.setValue(_SETTING, length_s)
         self.length_s, self.selected, self._room_s = length_s, None, None
+        self._opens_whole = False
         self.changed.emit()
 
     def show_everything(self) -> None:
@@ -99,7 +110,7 @@ class VisibleRange(QObject):
     def visible(self, now_ns: int, first_s: float, columns: int) -> Span:
         """Return the range to show in a graph that is `columns` pixels wide, if the first data is from `first_s`.
 
-        A range of a fixed length moves by whole pixels. A replay also shows what came next.
+        A range of a fixed length moves by whole pixels.
         """
         if self.selected is not None:
             return self.selected
@@ -113,7 +124,7 @@ class VisibleRange(QObject):
         elif length_s == EVERYTHING:
             return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
         else:
-            end_s = min(max(end_s + length_s * 0.4, self.recorded[0] + length_s), self.recorded[1])
+            end_s = self.recorded[1]
         step_s = length_s / columns
         end_s = math.ceil(end_s / step_s) * step_s
         return end_s - length_s, end_s
@@ -154,7 +165,7 @@ def range_after_key(key: int, view: Span) -> Span | None:
 class RangeMenu(QMenu):
     """The menu of the range button, which shows the current range."""
 
-    def __init__(self, button: FlatButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
+    def __init__(self, button: ToolButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
         super().__init__(button)
         self._button, self._range = button, time_range
         for length_s in LENGTHS_S:
@@ -186,7 +197,7 @@ class RangeDialog(ModalDialog):
     """Asks for the start and the end of a time range."""
 
     def __init__(self, parent: QWidget, time_range: VisibleRange, view: Span, known: Span, times: TimeStyle) -> None:
-        super().__init__("Time range", parent, _WIDTH_PX)
+        super().__init__("Time range", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)
         ends_ns = [round(at_s * NS) for at_s in view]

@@ -16,8 +16,6 @@ from PySide6.QtGui import (
     QImage,
     QMouseEvent,
     QPainter,
-    QPaintEvent,
-    QPen,
     QResizeEvent,
     QTextBlockFormat,
     QTextCursor,
@@ -31,11 +29,12 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
-from helios_desktop.qt.style.style_sheet import BODY, SMALL
+from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.labels import make_note
 
 MAX_CHARACTERS: Final = 20_000
 """More of a message would take too long to lay out. Copying takes all of it."""
@@ -47,8 +46,6 @@ _COPY: Final = "copy:"
 _COMMAND: Final = "command:"
 _ICON: Final = "icon/"
 _ICON_PX: Final = 18
-_ROOMY_PX: Final = 850
-"""In a lower window, the headings are closer together."""
 
 
 class DetailLine(NamedTuple):
@@ -88,6 +85,10 @@ class DetailsPage(QWidget):
         self.opened = ""
         """The key of the raw message that is shown."""
         self.text = DetailsText(view)
+        self.origin = make_note()
+        """Who sent the message that is shown, and when. It stays in view while the text scrolls."""
+        self.origin.setContentsMargins(MARGIN, 4, MARGIN, 4)
+        self.origin.hide()
         self._buttons = QHBoxLayout()
         self._buttons.setContentsMargins(MARGIN, 12, MARGIN, MARGIN)
         self._buttons.setSpacing(8)
@@ -95,11 +96,11 @@ class DetailsPage(QWidget):
         column = QVBoxLayout(self)
         column.setContentsMargins(0, 0, 0, 0)
         column.setSpacing(0)
+        column.addWidget(self.origin)
         column.addWidget(self.text, 1)
         column.addLayout(self._buttons)
         self.setFocusProxy(self.text)
         self.text.anchorClicked.connect(self._follow)
-        view.appearance_changed.connect(self._colour_buttons)
 
     def make_body(self) -> str:
         """Return the HTML of the page."""
@@ -114,7 +115,9 @@ class DetailsPage(QWidget):
         if self.isVisible() and drawn != self._drawn:
             self._drawn = drawn
             self._messages.clear()
-            self.text.show_body(self.make_body(), self.subject)
+            body = self.make_body()
+            self.origin.setVisible(bool(self.origin.text()))
+            self.text.show_body(body, self.subject)
             self.text.setAccessibleName(self.title)
 
     def redraw(self) -> None:
@@ -122,14 +125,12 @@ class DetailsPage(QWidget):
         self._drawn = None
         self.refresh()
 
-    def add_button(self, text: str, run: Callable[[], object]) -> FlatButton:
+    def add_button(self, text: str, run: Callable[[], object]) -> ToolButton:
         """Add a button below the text."""
-        button = FlatButton(text)
-        button.set_font_size(BODY, QFont.Weight.Medium)
+        button = ToolButton(text, kind="filled")
         button.clicked.connect(self.text.clear_selection)
         button.clicked.connect(lambda _is_checked: run())
         self._buttons.insertWidget(self._buttons.count() - 1, button)
-        self._colour_buttons()
         return button
 
     def add_action(self, text: str, action: QAction) -> None:
@@ -155,17 +156,14 @@ class DetailsPage(QWidget):
 
     def copy_text(self) -> None:
         """Copy the page as plain text."""
-        copy_to_clipboard(plain_numbers(f"{self.title}\n{self.text.plain_text}"))
+        copy_to_clipboard(
+            plain_numbers("\n".join(filter(None, (self.title, self.origin.text(), self.text.plain_text))))
+        )
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw pictures for the new width."""
         super().resizeEvent(event)
         self.refresh()
-
-    def _colour_buttons(self) -> None:
-        theme = self._view.theme
-        for button in self.findChildren(FlatButton):
-            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
 
     def _follow(self, url: QUrl) -> None:
         link = url.toString()
@@ -265,7 +263,7 @@ class DetailsText(QTextBrowser):
     def show_body(self, body: str, subject: str) -> None:
         """Show this HTML. The text scrolls to its beginning only if it has another subject."""
         theme, window = self._view.theme, self.window()
-        style = page_style(theme, measures_for(window.width()).body, 28 if window.height() >= _ROOMY_PX else 18)
+        style = page_style(theme, measures_for(window.width()).body, 20)
         # The document keeps each picture by its name, also if the theme changes.
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{style}</style>{body}"
@@ -338,14 +336,6 @@ class DetailsText(QTextBrowser):
         super().mouseReleaseEvent(event)
         if self.is_link_focused:
             self.clear_selection()
-
-    def paintEvent(self, event: QPaintEvent) -> None:
-        """Show the focus only if the keyboard is used."""
-        super().paintEvent(event)
-        if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
-            painter = QPainter(self.viewport())
-            painter.setPen(QPen(self._view.theme.accent, 2))
-            painter.drawRect(self.viewport().rect().adjusted(1, 1, -1, -1))
 
 
 # --- HTML. All texts are escaped: a server can have written them ------------------------------------------------------

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from PySide6.QtCore import Signal
@@ -16,8 +16,6 @@ from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.graphs.query import SAME_TIME_NS, read_message
-from helios_desktop.core.journal.errors import FAILURES
-from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.change_text import change_sentence
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -37,7 +35,6 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.timeline.row import Row, event_row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -48,17 +45,19 @@ from helios_desktop.qt.inspector.details_page import (
     section,
     steps,
 )
+from helios_desktop.qt.journal_file import read_journal
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.labels import show_text
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 
-T = TypeVar("T")
 MAX_EVIDENCE: Final = 12
 """An event seldom follows from more than three messages."""
 _ATTEMPTS: Final = 20
 _RETRY_S: Final = 0.3
 """A live journal has an event within a quarter of a second."""
 _OWN_MESSAGE: Final = "message"
+_MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST, Kind.LOG})
 _EVENT: Final = "event:"
 _INCIDENT: Final = "incident:"
 _RELATIONS: Final = {
@@ -143,7 +142,7 @@ class EventDetails(DetailsPage):
             message = seen.pop() if len(seen) == 1 else None
         else:
             for _attempt in range(_ATTEMPTS):
-                message = await in_thread(partial(_read, path, partial(read_message, key=key, at_ns=row.at_ns)))
+                message = await read_journal(path, partial(read_message, key=key, at_ns=row.at_ns))
                 if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
                     break
                 await asyncio.sleep(_RETRY_S)
@@ -156,18 +155,23 @@ class EventDetails(DetailsPage):
     def _sample_text(self, message: Observation | None) -> str:
         if message is None:
             return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
-        view = self._view
+        return self.message(_OWN_MESSAGE, as_quoted(message, self._view.state.names_by_id).text, is_open=True)[1]
+
+    def _origin_text(self) -> str:
+        view, message = self._view, None if self._event is None else self._event.observation
+        if self._sample is not None and self._sample[0] is self._row:
+            message = self._sample[1]
+        elif message is not None and message.kind not in _MESSAGES:
+            return ""
+        if message is None:
+            return ""
         at = time_text(message.received_ns, clock_style(view.times), digits=3)
-        origin = f"From {node_name_of(message.observer, view.state)} at {at}: {evidence_text(message)}"
-        text = as_quoted(message, view.state.names_by_id).text
-        return paragraph("", origin) + self.message(_OWN_MESSAGE, text, is_open=True)[1]
+        return f"From {node_name_of(message.observer, view.state)} at {at}: {evidence_text(message)}"
 
     async def _load(self, path: Path, number: int) -> None:
         """Read the related events. A live event can take a moment until it is written."""
         for _attempt in range(_ATTEMPTS):
-            if (
-                related := await in_thread(partial(_read, path, partial(read_related_events, number=number)))
-            ) is not None:
+            if (related := await read_journal(path, partial(read_related_events, number=number))) is not None:
                 self._recorded_related = related
                 break
             await asyncio.sleep(_RETRY_S)
@@ -181,6 +185,7 @@ class EventDetails(DetailsPage):
     def make_body(self) -> str:
         """Return the sections."""
         event = self._event = self._from_memory() or self._event  # a later report can complete it
+        show_text(self.origin, self._origin_text())
         if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
@@ -197,7 +202,7 @@ class EventDetails(DetailsPage):
             return head + during
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
         own = as_quoted(event.observation, view.state.names_by_id)
-        is_message = own.kind in {Kind.FRAME, Kind.REST, Kind.LOG}
+        is_message = own.kind in _MESSAGES
         return "".join(
             (
                 head,
@@ -309,14 +314,6 @@ def _path_of(key: SeriesKey) -> list[str]:
     if key.kind in ("rpc", "rpc_range"):
         return ["aggregated", key.name, field]
     return [key.name] if key.kind in METRIC_KINDS else []
-
-
-def _read(path: Path, query: Callable[[JournalReader], T]) -> T | None:
-    try:
-        with JournalReader(path) as reader:
-            return query(reader)
-    except FAILURES:
-        return None
 
 
 def _related_line(event: Event, related: RelatedEvent) -> DetailLine:

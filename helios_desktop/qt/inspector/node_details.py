@@ -52,8 +52,8 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.wording.card_text import TURNED_OFF, uptime_value
 from helios_desktop.qt.wording.connection_text import phase_text
-from helios_desktop.qt.wording.tile_text import TURNED_OFF, uptime_value
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0

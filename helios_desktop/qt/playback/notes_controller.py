@@ -26,10 +26,9 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
+from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 
-_WIDTH_PX: Final = 560
 _TEXT_PX: Final = 96
 _NOT_RECORDED: Final = "Bookmarks need a recording, and nothing is recorded for this cluster."
 
@@ -53,7 +52,7 @@ class NoteDialog(ModalDialog):
     """
 
     def __init__(self, parent: QWidget, *, title: str, on: str, text: str = "", problem: str = "") -> None:
-        super().__init__(title, parent, _WIDTH_PX)
+        super().__init__(title, parent, NARROW)
         self.edit = _Text(text)
         self.edit.setProperty("kind", "field")
         self.edit.setTabChangesFocus(True)

@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
 from helios_desktop.qt.style.style_sheet import PAD
-from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog
+from helios_desktop.qt.widgets.dialogs import Dialog, DialogTable
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
 from helios_desktop.qt.widgets.table_model import TableModel
 
@@ -66,7 +66,7 @@ class NotesModel(TableModel[Note]):
                 return note_about(note, self._summaries, self._style)
 
 
-class NotesDialog(FramedDialog):
+class NotesDialog(Dialog):
     """The list of notes, beside the window."""
 
     chosen = Signal(object)

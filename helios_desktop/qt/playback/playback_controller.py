@@ -1,4 +1,4 @@
-"""Connects the history bar with bookmarks, and opens and saves recordings."""
+"""Adds bookmarks, and opens and saves recordings."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -13,11 +13,10 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
+from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.playback.history_bar import HistoryBar
-from helios_desktop.qt.playback.history_painting import Range
 from helios_desktop.qt.playback.notes_controller import NotesController
-from helios_desktop.qt.playback.saving_dialogs import SaveController
+from helios_desktop.qt.playback.saving_dialogs import Range, SaveController
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
 from helios_desktop.qt.widgets.writing_dialog import default_folder
@@ -42,19 +41,18 @@ class PlaybackController:
         window: QWidget,
         tasks: Tasks,
         view: ViewContext,
-        history_bar: HistoryBar,
+        graphs: GraphsPanel,
         *,
         selected: Callable[[], Row | None],
         show_error: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
-        self._host, self._window, self._tasks, self._view, self.history_bar = host, window, tasks, view, history_bar
+        self._host, self._window, self._tasks, self._view, self._graphs = host, window, tasks, view, graphs
         self._selected, self._show_error = selected, show_error
         self._is_opening, self._last_folder, self._saved = False, "", saved
         self.notes_controller = NotesController(
             window, tasks, view, show_error=show_error, changed=view.notes_changed.emit, go=self.go_to_note
         )
-        view.notes_changed.connect(history_bar.reload)
         self.saving = SaveController(window, tasks, view, show_error, self._remember)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -142,12 +140,19 @@ class PlaybackController:
             self.notes_controller.bookmark(row.event, (row.at_ns, None))
         elif (description := self._view.description) is not None:
             self.notes_controller.bookmark(None, description.span_ns)
+        elif self._selected_range is None and (at_ns := self._view.navigator.selected_ns) is not None:
+            self.notes_controller.bookmark(None, (at_ns, None))
         else:
-            self.notes_controller.bookmark(None, self.history_bar.selected_range)
+            self.notes_controller.bookmark(None, self._selected_range)
+
+    @property
+    def _selected_range(self) -> Range | None:
+        is_selected = self._graphs.range.selected is not None and not self._view.is_past_incident
+        return self._graphs.visible_ns() if is_selected else None
 
     def _write(self, open_dialog: Callable[[Range | None, Range | None, IncidentDescription | None], object]) -> None:
-        bar = self.history_bar
-        open_dialog(bar.selected_range, bar.shown_range if bar.isVisible() else None, self._view.description)
+        shown = None if self._graphs.range.selected else self._graphs.visible_ns()
+        open_dialog(self._selected_range, shown, self._view.description)
 
     def _remember(self, path: Path) -> None:
         self._last_folder = str(path.parent)

@@ -31,7 +31,6 @@ from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.playback.history_painting import Range
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
@@ -103,6 +102,8 @@ class SaveDialog(WritingDialog):
 
 
 REPORT_SUFFIX: Final = ".html"
+Range = tuple[int, int]
+"""From and until, in epoch nanoseconds."""
 _MINUTE_NS: Final = 60 * NS
 
 _WriteFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
@@ -213,7 +214,7 @@ def time_span_options(
         detail = f"until {date_time_text(end_ns, style, with_zone=True)}"
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
     if view is not None:
-        found.append(TimeSpanOption("Visible range of the history bar", view, _span_text(view, style)))
+        found.append(TimeSpanOption("Visible range of the graphs", view, _span_text(view, style)))
     found.append(TimeSpanOption("Everything recorded", (None, None), is_default=is_opened and not is_chosen))
     return tuple(found)
 

@@ -22,11 +22,10 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.style.style_sheet import GAP, PAD
-from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
+from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
 
-_SIZE_PX: Final = (720, 720)
 _NARROW_PX: Final = 112
 """Start of the switches, and of numbers with their units, from the right edge."""
 
@@ -118,7 +117,7 @@ class SettingsDialog(ModalDialog):
         names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {},
         footers: Mapping[tuple[str, ...], QWidget] | None = None,
     ) -> None:
-        super().__init__("Settings", parent, *_SIZE_PX)
+        super().__init__("Settings", parent, MEDIUM, height=MEDIUM)
         self._settings = settings
         self._names_for = names_for
         self._footers = footers or {}
@@ -164,7 +163,7 @@ class SettingsDialog(ModalDialog):
         page.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         page.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         page.setWidget(content)
-        self.body.setContentsMargins(PADDING, 0, 0, 0)
+        self.body.setContentsMargins(PADDING, PADDING, 0, 0)
         self.body.addWidget(self.mistakes)
         self.body.addWidget(page, 1)
         done = QPushButton("Done")

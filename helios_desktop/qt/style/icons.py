@@ -18,6 +18,7 @@ SHAPES: Final = {
     "star": f'<path d="{_STAR}" fill="currentColor"/>',
     "star_outline": f'<path d="{_STAR}" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "dot": '<circle cx="8" cy="8" r="4" fill="currentColor"/>',
+    "disc": '<circle cx="8" cy="8" r="7" fill="currentColor"/>',
     "dot_outline": '<circle cx="8" cy="8" r="3.4" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "half": '<circle cx="8" cy="8" r="3.6" fill="none" stroke="currentColor" stroke-width="1.2"/>'
     '<path d="M8 4A4 4 0 0 0 8 12Z" fill="currentColor"/>',

@@ -8,11 +8,9 @@ from PySide6.QtGui import QFontDatabase, QFontInfo
 MARGIN: Final = 24
 """From the edge of the window to its text."""
 OUTDENT: Final = 16
-"""How far the backgrounds of tiles and rows extend into the margin."""
+"""How far the backgrounds of cards and rows extend into the margin."""
 WIDE_PX: Final = 2_560
 """From this width on, the timeline is beside the graphs."""
-HISTORY: Final = 54
-"""The height of the history bar."""
 
 
 class Measures(NamedTuple):
@@ -20,8 +18,7 @@ class Measures(NamedTuple):
 
     axis, body, title, headline: font sizes, which `ui_font` scales; the others are already scaled
     header:    the area in the colour of the cluster's health, including the top bar
-    node:      a tile in a single row of them
-    gutter:    left of graphs, lanes and the list, for names, values and times
+    gutter:    left of the lanes at most, for the names of nodes
     names:     right of the graphs, for their legends
     """
 
@@ -29,9 +26,8 @@ class Measures(NamedTuple):
     body: int = 13
     title: int = 17
     headline: int = 28
-    top_bar: int = 40
-    header: int = 124
-    node: int = 88
+    top_bar: int = 36
+    header: int = 108
     lane: int = 24
     row: int = 26
     button: int = 30
@@ -42,7 +38,7 @@ class Measures(NamedTuple):
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157, inspector=440)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 270)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 32, 30, 34, 168, 520, 270)
 
 
 def measures_for(width: int) -> Measures:

@@ -1,6 +1,6 @@
 """The style sheet of the window, and its sizes.
 
-Rules select by class or by the `kind` property. To change that of a visible widget, use `show_kind`.
+Rules select by class, or by the properties `kind` and `health`. Change those with `show_kind` and `show_health`.
 """
 
 from string import Template
@@ -44,10 +44,11 @@ QMenu::icon { padding-left: 8px; }
 QMenu::indicator { width: 12px; height: 12px; left: 5px; }
 QPushButton, QToolButton, QComboBox {
     background: ${dialog_button}; color: ${text}; border: 2px solid transparent; border-radius: ${radius}px;
-    padding: 0 ${pad}px; min-height: 26px;
+    padding: 5px ${pad}px;
 }
-QToolButton { padding: 0 ${gap}px; }
-QToolButton[popupMode="2"] { padding-right: 22px; }
+QComboBox { padding: 0 ${pad}px; min-height: 26px; }
+QToolButton { padding: 3px; }
+QToolButton[popupMode="2"], ToolButton[opens="true"] { padding-right: 16px; }
 QPushButton:hover, QToolButton:hover, QComboBox:hover { background: ${mark}; }
 QPushButton:default, QPushButton[kind="primary"], QPushButton:checked, QToolButton:checked {
     background: ${text}; color: ${background}; }
@@ -55,21 +56,31 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
     background: ${dialog_button}; color: ${text_tertiary};
 }
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
+ToolButton, ToolButton:checked { background: transparent; color: ${text_secondary}; }
+ToolButton[kind="title"] { color: ${text}; font-weight: 600; }
+ToolButton[kind="warning"] { color: ${warning_text}; }
+ToolButton[kind="filled"] { background: ${dialog_button}; color: ${text}; }
+ToolButton:hover { background: ${mark}; color: ${text}; }
+ToolButton[kind="primary"] { background: ${text}; color: ${background}; }
+ToolButton:disabled { background: transparent; color: ${text_tertiary}; }
+RowButton, RowButton:disabled { background: transparent; border-radius: ${gap}px; }
+RowButton:hover, RowButton[kind="selected"] { background: ${surface}; }
+FaultButton { text-align: left; padding: 5px ${gap}px; }
+FaultButton[kind="on"] { background: ${text}; color: ${background}; }
 QPushButton[kind="muted"] { background: transparent; color: ${text_secondary}; }
 QPushButton[kind="muted"]:hover { background: ${dialog_button}; color: ${text}; }
-QPushButton[kind~="chip"] {
+QPushButton[kind="chip"] {
     background: transparent; border: 1px solid ${mark}; border-radius: 12px; padding: 0 7px; min-height: 22px;
 }
-QPushButton[kind="empty chip"] { color: ${text_tertiary}; }
-QPushButton[kind~="chip"]:hover { background: ${dialog_button}; }
-QPushButton[kind~="chip"]:checked { background: ${accent_fill}; color: ${on_accent}; border-color: ${accent}; }
-QPushButton[kind~="chip"]:focus { border: 2px solid ${accent}; padding: 0 6px; }
+QPushButton[kind="chip"]:hover { background: ${dialog_button}; }
+QPushButton[kind="chip"]:checked { background: ${accent_fill}; color: ${on_accent}; border-color: ${accent}; }
+QPushButton[kind="chip"]:focus { border: 2px solid ${accent}; padding: 0 6px; }
 QPushButton[kind="back"] {
     background: transparent; color: ${text}; padding: 0; min-height: 14px; text-decoration: underline;
 }
 QComboBox[kind="field"] { background: ${field}; border: 1px solid ${field_line}; padding: 1px 10px; }
 QComboBox[kind="field"]:focus { border: 2px solid ${accent}; padding: 0 9px; }
-QComboBox[kind="graph"] { padding: 0 0 0 4px; min-height: 0; }
+QComboBox[kind="graph"], QPushButton[kind="graph"] { padding: 1px 6px; min-height: 0; }
 QComboBox::drop-down { border: none; width: 22px; }
 QComboBox::down-arrow { image: url(icons:arrow_${name}.svg); width: 10px; height: 10px; }
 QToolButton::menu-indicator {
@@ -113,14 +124,18 @@ QTableView, QTreeView, QListView, QPlainTextEdit, QTextEdit {
     background: transparent; border: 2px solid transparent; gridline-color: ${hairline};
     selection-background-color: ${dialog_button}; selection-color: ${text};
 }
-QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
+QTextBrowser[kind="page"] { border-width: 1px; }
 QAbstractItemView { outline: none; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
 QTableView[kind="legend"] { border: none; }
 QTableView[kind="legend"]::item:focus { background: ${mark}; }
 QListView[kind="timeline"] { border: none; }
-QListView[kind="timeline"] QPushButton { min-height: 0; }
+QListView[kind="timeline"] QPushButton { padding: 0 ${pad}px; }
+GraphList, GraphList:focus { border: none; padding: 3px ${pad}px 0 ${pad}px; }
+GraphList::item { padding: 5px 2px; }
+GraphList::item:hover:enabled { background: ${surface}; }
+GraphList::item:focus { background: ${mark}; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }
 QPushButton[kind="segment"] {
@@ -149,9 +164,19 @@ QLabel[kind="heading"] { color: ${text}; font-weight: 600; }
 QLabel[kind="dim"] { color: ${text_secondary}; }
 QLabel[kind="faint"] { color: ${text_tertiary}; }
 QLabel[kind="problem"] { color: ${critical_text}; }
+NodeCard, NodeCard:checked { background: ${surface}; border: 1px solid ${hairline}; border-radius: ${gap}px; }
+NodeCard:hover { background: ${dialog_button}; }
+NodeCard[kind="leader"] { border-color: ${accent_fill}; }
+NodeCard[kind="troubled"] { background: ${warning_band}; }
+NodeCard[kind="lost"] { background: ${critical_fill}; }
+NodeCard:checked { border: 2px solid ${text_secondary}; }
+NodeCard:focus { border: 2px solid ${accent}; }
+NodeCard[kind="past"] QLabel { color: ${text_tertiary}; }
+NodeCard[kind="troubled"] QLabel[kind="faint"] { color: ${warning_band_secondary}; }
+NodeCard[kind="lost"] QLabel { color: ${on_critical}; }
+NodeCard[kind="lost"] QLabel[kind="faint"] { color: ${on_critical_secondary}; }
+QLabel[kind="warning"] { color: ${warning_text}; }
 QFrame[kind="dialog"] { background: ${dialog}; border: 1px solid ${mark}; border-radius: ${gap}px; }
-QDialog > QFrame[kind="dialog"] { border-radius: 0; }
-QFrame[kind="footer"] { background: transparent; border: none; border-top: 1px solid ${hairline}; }
 QFrame[kind="header"] { background: transparent; border: none; border-bottom: 1px solid ${hairline}; }
 QLineEdit[kind="bare"], QLineEdit[kind="bare"]:focus {
     background: transparent; border: none; padding: 0; font-size: ${title}px;
@@ -168,17 +193,39 @@ QListView[kind="bare"]::item:selected { background: ${dialog_button}; color: ${t
 /* Qt separates the paragraphs of Markdown only if the size is in points. */
 QTextBrowser[kind="docs"] { font-size: ${docs}pt; }
 QFrame[kind="side"] { background: ${surface}; }
-QFrame[kind="banner"] { background: ${surface}; border-bottom: 1px solid ${hairline}; }
+QFrame[kind="banner"] { background: ${surface}; border-top: 1px solid ${mark}; }
 QFrame[kind="well"] { background: ${field}; border: 1px solid ${field_line}; border-radius: ${radius}px; }
 QFrame[kind="scrim"] { background: ${scrim}; }
-QFrame[kind="failure"] { background: ${critical_fill}; border: none; border-radius: ${gap}px; }
-QFrame[kind="failure"] QLabel { color: ${on_critical_secondary}; }
-QFrame[kind="failure"] QLabel[kind="emphasis"] { color: ${on_critical}; font-weight: 600; }
 QFrame[kind="verdict"] { background: ${dialog_button}; border: none; border-radius: ${gap}px; }
 QLineEdit[kind="invalid"] { border-color: ${critical}; }
 QLineEdit[kind="invalid"]:focus { border-color: ${accent}; }
 QFrame[kind="popup"] { background: ${dialog}; border: 1px solid ${mark}; border-radius: ${gap}px; }
 QFrame[kind="rule"] { background: ${hairline}; border: none; max-height: 1px; min-height: 1px; }
+QFrame[kind="segments"] QRadioButton { min-height: 0; font-weight: 500; }
+/* Areas that show a state: the header, the card of a cluster, the verdict of a connection test. */
+QWidget[health="unknown"] { background: ${surface}; }
+QWidget[health="degraded"] { background: ${warning_band}; }
+QWidget[health="degraded"] QLabel[kind="emphasis"] { color: ${warning_text}; }
+QWidget[health="degraded"] QLabel[kind="dim"] { color: ${text}; }
+QWidget[health="degraded"] QLabel[kind="faint"], QWidget[health="degraded"] ToolButton[kind=""] {
+    color: ${warning_band_secondary};
+}
+QWidget[health="degraded"] ToolButton[kind="filled"] { background: ${warning_button}; }
+QWidget[health="critical"] { background: ${critical_fill}; }
+QWidget[health="critical"] QLabel, QWidget[health="critical"] ToolButton { color: ${on_critical}; }
+QWidget[health="critical"] QLabel[kind="faint"] { color: ${on_critical_secondary}; }
+QWidget[health="critical"] ToolButton[kind="filled"], QWidget[health="critical"] ToolButton:hover {
+    background: ${critical_button};
+}
+QWidget[health="critical"] ToolButton[kind="primary"] { background: ${text}; color: ${background}; }
+#bar[kind="past"] { background: ${accent_fill}; }
+#bar[kind="past"] QLabel, #bar[kind="past"] ToolButton { background: transparent; color: ${on_accent}; }
+#bar[kind="past"] ToolButton[kind="primary"] { background: ${on_accent}; color: ${accent_fill}; }
+#bar[kind="past"] ToolButton::menu-indicator, QWidget[health="critical"] ToolButton::menu-indicator {
+    image: url(icons:arrow_dark.svg);
+}
+#bar ToolButton[health="degraded"] { background: ${warning_band}; color: ${warning_text}; }
+#bar ToolButton[health="critical"] { background: ${critical_fill}; color: ${on_critical}; }
 """)
 
 

@@ -44,7 +44,7 @@ _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.t
 
 
 class Band(NamedTuple):
-    """The colours of a filled area that shows a state: the header of the window, the tile of a node or of a cluster.
+    """The colours of a filled area that shows a state: the header of the window, the card of a node or of a cluster.
 
     fill:    the area; `emphasis` is the headline and the symbol, `text` the sentence, `muted` the duration and controls
     button:  a button on it
@@ -66,6 +66,7 @@ class Theme:
     text:           names, values and the first line of a graph; text_secondary: sentences and labels;
                     text_tertiary: figures of axes, durations, the second line of a graph
     accent:         the leader and the focus; accent_fill with on_accent: the top bar in a replay
+    healthy:        the dot before the headline
     warning, critical: symbols and lines; their other colours are for filled areas (see `band`)
     no_leader:      behind the cause of an outage; no_leader_certain: time that certainly was without writes
     dialog:         dialogs, menus and the palette; dialog_button: a button or a selected row on them
@@ -83,6 +84,7 @@ class Theme:
     accent: QColor
     accent_fill: QColor
     on_accent: QColor
+    healthy: QColor
     warning: QColor
     warning_text: QColor
     warning_band: QColor
@@ -171,6 +173,7 @@ DARK: Final = Theme(
     accent=QColor("#7aadff"),
     accent_fill=QColor("#2b5aae"),
     on_accent=QColor("#ffffff"),
+    healthy=QColor("#4cc38a"),
     warning=QColor("#ffc14d"),
     warning_text=QColor("#ffc14d"),
     warning_band=QColor("#35280c"),
@@ -204,6 +207,7 @@ LIGHT: Final = Theme(
     accent=QColor("#1f61d6"),
     accent_fill=QColor("#1f61d6"),
     on_accent=QColor("#ffffff"),
+    healthy=QColor("#1a7f4b"),
     warning=QColor("#b06a00"),
     warning_text=QColor("#7a4a00"),
     warning_band=QColor("#ffe7b8"),

@@ -10,13 +10,10 @@ from PySide6.QtWidgets import QHBoxLayout, QLayout, QMenu, QPushButton, QSizePol
 
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
-from helios_desktop.qt.style.measures import scaled
-from helios_desktop.qt.style.style_sheet import SMALL
+from helios_desktop.qt.style.style_sheet import SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.widgets.labels import show_kind
+from helios_desktop.qt.widgets.buttons import ToolButton
 
-_GAP_PX: Final = 4
 _SHORT_FROM: Final = 10_000
 _TIPS: Final = {
     RowKind.OUTAGES: "Times in which writes were stopped. Those in which they only may have paused are under Other.",
@@ -28,7 +25,7 @@ _TIPS: Final = {
 
 
 class Chips(QWidget):
-    """Rare kinds, and those without room, are in the menu of `more`."""
+    """Rare kinds, those without rows and those without room are in the menu of `more`."""
 
     changed = Signal()
     """The user has clicked a chip."""
@@ -36,17 +33,17 @@ class Chips(QWidget):
     def __init__(self) -> None:
         super().__init__()
         self.buttons = {kind: QPushButton(kind.capitalize()) for kind in RowKind}
-        self.more = FlatButton("", "chevron_down")
+        self.more = ToolButton("", "chevron_down")
         self._counts: Mapping[RowKind, int | None] = {}
+        self._empty = set(RowKind)  # as last counted, so that no chip flickers during a count
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(_GAP_PX)
+        row.setSpacing(SPACE)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         for kind, button in self.buttons.items():
             button.setCheckable(True)
             button.setProperty("kind", "chip")
             button.setFont(ui_font(SMALL))
-            button.setFixedHeight(scaled(24))
             button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
             button.setToolTip(_TIPS.get(kind, ""))
             button.clicked.connect(self.changed)
@@ -75,6 +72,7 @@ class Chips(QWidget):
         if counts == self._counts:
             return
         self._counts = counts
+        self._empty = {kind for kind in RowKind if (counts[kind] == 0 if kind in counts else kind in self._empty)}
         for kind, button in self.buttons.items():
             count = counts.get(kind)
             text = "…" if kind not in counts else "" if count is None else count_text(count)
@@ -82,7 +80,6 @@ class Chips(QWidget):
             if count is not None and count >= _SHORT_FROM:
                 text = f"{count_text(count // 1_000)} k"
             button.setText(f"{kind.capitalize()} {text}".rstrip())
-            show_kind(button, "chip" if count else "empty chip")
         self._fit()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -94,8 +91,8 @@ class Chips(QWidget):
         chosen, room = self.kinds, self.width() - self.more.sizeHint().width()
         for kind in sorted(RowKind, key=lambda kind: kind not in chosen):
             button = self.buttons[kind]
-            is_wanted = kind in chosen or kind in CHIP_KINDS
-            room -= button.sizeHint().width() + _GAP_PX if is_wanted else 0
+            is_wanted = kind in chosen or (kind in CHIP_KINDS and kind not in self._empty)
+            room -= button.sizeHint().width() + SPACE if is_wanted else 0
             button.setVisible(is_wanted and room >= 0)
 
     def _open_menu(self) -> None:

@@ -14,12 +14,11 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
-from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.fields import SearchField
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind, show_tip
+from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font, show_kind, show_tip
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
@@ -73,21 +72,20 @@ class TimelineHeader(QWidget):
         self.filter = EventFilter()
         self.new_incidents = 0
         self.chips = Chips()
-        self.unseen_button = FlatButton("", "warning")
+        self.unseen_button = ToolButton("", "warning", kind="warning")
         """Leads to the incidents that the user has not seen yet."""
         self._title, self._search_line = make_label("Timeline"), QWidget()
         self.message = ElidedLabel("faint")
-        self.search_button = FlatButton("Filter", "search")
+        self.search_button = ToolButton("Filter", "search")
         self.search = _FilterField()
-        self.nodes = FlatButton("All nodes", opens=True)
-        self.export = FlatButton("Export…")
-        self.more_graphs = FlatButton("More graphs", "plus")
+        self.nodes = ToolButton("All nodes")
+        self.export = ToolButton("Export…", kind="filled")
+        self.more_graphs = ToolButton("More graphs", "plus")
         self._completions = QStringListModel(self)
         self._completer = QCompleter(self._completions, self)
         self._typing = QTimer(self, singleShot=True, interval=_TYPING_MS)
         self._build()
         self._connect()
-        self._apply_theme()
         self._show_filter()
 
     def clear(self) -> None:
@@ -135,7 +133,7 @@ class TimelineHeader(QWidget):
     def show_new_incidents(self, count: int) -> None:
         """Write how many incidents the user has not seen yet."""
         self.new_incidents = count
-        self.unseen_button.setText(f"{count_text(count)} new")
+        self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())
         self.unseen_button.setVisible(count > 0)
@@ -184,9 +182,8 @@ class TimelineHeader(QWidget):
         self._search_line.setVisible(self.filter != EventFilter() or self._is_typing or self._has_message)
         noun = "members" if self._view.state.server == "member" else "nodes"
         text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
-        self.nodes.show_parts(self._view.names.of(text), "")
+        self.nodes.show_parts(self._view.names.of(text), "close" if nodes else "chevron_down")
         show_tip(self.nodes, "\n".join(sorted(nodes)))
-        self.nodes.set_end_symbol("close" if nodes else "chevron_down")
         self.nodes.setAccessibleName("Show all nodes" if nodes else "Nodes")
 
     def _node_clicked(self) -> None:
@@ -200,14 +197,6 @@ class TimelineHeader(QWidget):
             menu.addAction(self._view.names.of(node).replace("&", "&&"), partial(self.choose_node, node))
         _open_below(self.nodes, menu)
 
-    def _apply_theme(self) -> None:
-        theme, px = self._view.theme, measures_for(self.window().width()).body
-        self._title.setFont(ui_font(px, QFont.Weight.DemiBold))
-        self.unseen_button.set_colours(theme.warning, theme.text_tertiary, theme.accent)
-        for button in (self.search_button, self.nodes, self.export, self.more_graphs, self.chips.more):
-            button.set_font_size(px)
-            button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
@@ -216,7 +205,10 @@ class TimelineHeader(QWidget):
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
             button.show_parts(button.accessibleName() if has_words else "", symbol)
             show_tip(button, "" if has_words else button.accessibleName())
-        self._apply_theme()
+        px = measures_for(self.window().width()).body
+        show_font(self._title, px, QFont.Weight.DemiBold)
+        for button in self.findChildren(ToolButton):
+            show_font(button, px)
 
     def _build(self) -> None:
         column, first, second = QVBoxLayout(self), QHBoxLayout(), QHBoxLayout(self._search_line)
@@ -251,7 +243,6 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._blurred)
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
-        self._view.appearance_changed.connect(self._apply_theme)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 
 

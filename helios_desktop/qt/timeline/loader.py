@@ -1,5 +1,6 @@
 """Asks the core's timeline in a thread, so that nothing is searched, counted or folded in that of the window."""
 
+import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
@@ -9,14 +10,15 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import Zone
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.timeline.folding import Folded, fold
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
-from helios_desktop.qt.worker import Priority, Worker
 
 T = TypeVar("T")
 STEP: Final = 100
@@ -40,6 +42,7 @@ class Page(NamedTuple):
     unseen: int = 0
     counts: Mapping[RowKind, int] = MappingProxyType({})
     incidents: Sequence[Incident] = ()
+    notes: Sequence[Note] = ()
 
 
 class Pager:
@@ -111,34 +114,48 @@ class Pager:
 
     def _page(self, rows: Sequence[Row], has_older: bool) -> Page:
         folded = self._shown.folded if rows == self._shown.rows else fold(rows, self._zone)
-        return Page(rows, folded, has_older, counts=self._counts, incidents=self._timeline.incidents())
+        return Page(
+            rows,
+            folded,
+            has_older,
+            counts=self._counts,
+            incidents=self._timeline.incidents(),
+            notes=self._timeline.notes(),
+        )
 
 
 class Loader:
-    """The timeline of a file, of a live cluster, or of both. `failed` is called as by `Worker`. `close` it."""
+    """The timeline of a file, of a live cluster, or of both. `close` it."""
 
-    def __init__(self, path: Path | None, live: ClusterSource | None, failed: Callable[[Exception], None]) -> None:
+    def __init__(self, path: Path | None, live: ClusterSource | None) -> None:
         self._path, self._live = path, live
         self._feed = LiveFeed()
         self._updates = deque[LiveUpdate | None]()  # they outlast a cancelled job, because none may be lost
         self._timeline: Timeline | None = None
         self._is_updated = False
         self._files = ExitStack()
-        self._worker = Worker(failed, self._files.close)
+        self._lock = asyncio.Lock()  # a cancelled job takes a moment to leave its thread
+        self._is_closed = False
 
     def update(self) -> None:
         """Let the next job see what has happened, and the notes as they are now."""
         live = self._live
         self._updates.append(None if live is None else self._feed.take(live.log, live.state, live.now_ns()))
 
-    def ask(self, job: Callable[[Timeline], T], then: Callable[[T], None]) -> None:
-        """Run a job in place of any other, and call `then` with its result."""
-        self._worker.forget()
-        self._worker.run(Priority.ROWS, lambda: job(self._updated()), then)
+    async def run(self, job: Callable[[Timeline], T]) -> T:
+        """Return the result of a job, which runs in a thread. Raises `PatternError`, or one of `FAILURES`."""
+        async with self._lock:
+            try:
+                return await in_thread(lambda: job(self._updated()))
+            finally:
+                if self._is_closed:
+                    self._files.close()
 
     def close(self) -> None:
-        """End the thread, which closes the file."""
-        self._worker.close()
+        """Close the file, as soon as the running job has ended."""
+        self._is_closed = True
+        if not self._lock.locked():
+            self._files.close()
 
     def _updated(self) -> Timeline:
         if self._timeline is None:

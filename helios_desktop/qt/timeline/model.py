@@ -1,9 +1,10 @@
 """The lines of the timeline as a list model: rows, folded rows and the headings of days."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
+from itertools import groupby
 from typing import Any, NamedTuple
 
-from PySide6.QtCore import QAbstractListModel, QModelIndex, Qt
+from PySide6.QtCore import QAbstractListModel, QModelIndex, Qt, Signal
 
 from helios_desktop.core.model.formatting import clock_style, date_text, date_time_text
 from helios_desktop.core.timeline.folding import Folded, day_heading
@@ -34,7 +35,11 @@ class Line(NamedTuple):
 
 
 class TimelineModel(QAbstractListModel):
-    """`lines` are newest first."""
+    """`lines` are newest first. They are inserted, moved and removed one by one, so Qt keeps the selection."""
+
+    about_to_change = Signal()
+    changed = Signal()
+    """These two enclose all insertions and removals of one `show`."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -48,15 +53,44 @@ class TimelineModel(QAbstractListModel):
     def show(self, folded: Sequence[Folded]) -> None:
         """Replace the rows."""
         self._folded = folded
-        lines = list(self._lines())
+        lines = list({line.key: line for line in self._lines()}.values())  # a clock that was set back repeats a day
         places = {line.key: place for place, line in enumerate(lines)}
         if places != self.places:
-            self.beginResetModel()
-            self.lines, self.places = lines, places
-            self.endResetModel()
-        elif lines != self.lines:
+            self.about_to_change.emit()
+            self._remove_all_but(places)
+            self._arrange(lines)
+            self.places = places
+            self.changed.emit()
+        if lines != self.lines:
             self.lines = lines
             self.dataChanged.emit(self.index(0), self.index(len(lines) - 1))
+
+    def _remove_all_but(self, keys: Container[str]) -> None:
+        place = 0
+        for is_kept, run in groupby(self.lines[:], lambda line: line.key in keys):
+            end = place + len(list(run))
+            if is_kept:
+                place = end
+            else:
+                self.beginRemoveRows(QModelIndex(), place, end - 1)
+                del self.lines[place:end]
+                self.endRemoveRows()
+
+    def _arrange(self, lines: Sequence[Line]) -> None:
+        """Insert the new lines, and move those whose time has changed."""
+        root = QModelIndex()
+        for is_known, numbered in groupby(enumerate(lines), lambda pair: pair[1].key in self.places):
+            run = dict(numbered)
+            if not is_known:
+                self.beginInsertRows(root, min(run), max(run))
+                self.lines[min(run) : min(run)] = run.values()
+                self.endInsertRows()
+            for place, line in run.items():
+                old = next(old for old in range(place, len(self.lines)) if self.lines[old].key == line.key)
+                if old != place:
+                    self.beginMoveRows(root, old, old, root, place)
+                    self.lines.insert(place, self.lines.pop(old))
+                    self.endMoveRows()
 
     def toggle(self, line: Line) -> None:
         """List the rows of a folded line, or hide them again."""

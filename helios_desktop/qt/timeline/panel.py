@@ -1,7 +1,6 @@
 """The timeline: the rows that chips, text and time range select, newest first."""
 
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -10,15 +9,18 @@ from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
 from PySide6.QtWidgets import QVBoxLayout, QWidget
 
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, Row, RowKind
+from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
+from helios_desktop.qt.journal_file import OpenFile
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
@@ -28,7 +30,6 @@ from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
-from helios_desktop.qt.worker import FAILURES, OpenFile
 
 Span = tuple[int, int]
 
@@ -37,12 +38,14 @@ class TimelinePanel(QWidget):
     """Nothing is done while the panel is hidden. Call `close_files` before the event loop ends.
 
     page:       the rows that are loaded
+    totals:     the counts of the last page without a filter; None before that
     is_loading: another page is on its way
     pinned_ns:  returns the time that is pinned on the graphs
     """
 
     row_opened = Signal(object)
     """The user wants to see this `Row`."""
+    page_changed = Signal()
 
     def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], Span | None]) -> None:
         """Create the panel. `chosen_ns` returns the range of the graphs if the user has chosen its length."""
@@ -53,9 +56,11 @@ class TimelinePanel(QWidget):
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
         self.page, self.is_loading = Page(), False
+        self.totals: Mapping[RowKind, int] | None = None
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
         self._origin: tuple[Path | None, ClusterSource | None] = None, None
         self._loader: Loader | None = None
+        self._loading = LatestTask(tasks)
         self._file: OpenFile | None = None
         self._selected_ns: Span | None = None
         self._following_ns: Span | None = None
@@ -117,7 +122,8 @@ class TimelinePanel(QWidget):
     def show_source(self) -> None:
         """Show the rows of the view's cluster. They are the same for its present and its past."""
         if self._origin != self._wanted_origin():
-            self.page = Page()
+            self.page, self.totals = Page(), None
+            self.page_changed.emit()
             self.model.show(())
             self.reload()
 
@@ -162,9 +168,9 @@ class TimelinePanel(QWidget):
             self.scroll_to(event.at_ns, lambda row: row.event == number)
 
     def step_to_incident(self, step: int) -> None:
-        """Open the next incident (1) or the previous one (-1), from the selected row or the time of a replay."""
+        """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
         view, current = self._view, self.rows.current
-        from_ns = current.at_ns if current is not None else view.now_ns if view.is_replay else None
+        from_ns = current.at_ns if current is not None else view.navigator.selected_ns
         from_ns = from_ns if view.incident is None else view.incident.since_ns
         found = [
             incident for incident in self.incidents() if from_ns is None or (incident.since_ns - from_ns) * step > 0
@@ -183,6 +189,7 @@ class TimelinePanel(QWidget):
 
     def close_files(self) -> None:
         """Close the journal. Nothing can be shown after that."""
+        self._loading.cancel()
         for opened in (self._loader, self._file):
             if opened is not None:
                 opened.close()
@@ -200,7 +207,7 @@ class TimelinePanel(QWidget):
         self.close_files()
         if self._origin != (None, None):
             self._file = None if path is None else OpenFile(path)
-            self._loader = Loader(path, self._origin[1], self._fail)
+            self._loader = Loader(path, self._origin[1])
         self._show_query()
 
     @property
@@ -243,26 +250,35 @@ class TimelinePanel(QWidget):
         if self._loader is not None:
             self._asked, self.is_loading = query, True
             self._loader.update()
-            self._loader.ask(
-                lambda timeline: make(Pager(timeline, query, zone, shown)), partial(self._show, query, then)
+            self._loading.start(
+                self._read(self._loader, query, lambda timeline: make(Pager(timeline, query, zone, shown)), then)
             )
         if not self._has_page:
             self._show_status()
 
+    async def _read(
+        self, loader: Loader, query: Query, make: Callable[[Timeline], Page], then: Callable[[], None]
+    ) -> None:
+        try:
+            self._show(query, then, await loader.run(make))
+            if _counts_periodic(query) and not self.is_loading:  # this can take long, so any other page cancels it
+                counts = await loader.run(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}))
+                self._periodic = counts[RowKind.PERIODIC]
+                self._show_status()
+        except (*FAILURES, PatternError) as error:
+            self._fail(error)
+
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
         self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
-        if self._loader is not None and _counts_periodic(query):  # this can take long, so any other job replaces it
-            self._loader.ask(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}), self._show_periodic)
         self.model.show(page.folded)
         then()
         self._is_showing = False
+        if query.filter == EventFilter():
+            self.totals = page.counts
+        self.page_changed.emit()
         self._show_status()
         if self._is_behind:
             self.refresh()
-
-    def _show_periodic(self, counts: Counter[RowKind]) -> None:
-        self._periodic = counts[RowKind.PERIODIC]
-        self._show_status()
 
     def _fail(self, error: Exception) -> None:
         self.is_loading = False
@@ -383,7 +399,6 @@ class TimelinePanel(QWidget):
         rows.opened.connect(self._open_row)
         view.navigator.present_requested.connect(self.follow_present)
         view.navigator.incident_opened.connect(self._select_incident)
-        view.navigator.moved.connect(lambda: rows.viewport().update())
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self._show_query)
         view.appearance_changed.connect(rows.viewport().update)

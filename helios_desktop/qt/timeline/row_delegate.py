@@ -20,7 +20,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.wording.event_text import fault_symbol, lasting_colour
 
-_SYMBOL_PX: Final = 14
 _SYMBOLS: Final = {
     "snapshot": "database",
     "peer_change": "plus",
@@ -69,8 +68,7 @@ class RowDelegate(QStyledItemDelegate):
         view, theme, row = self._view, self._view.theme, line.row
         plain, bold = _fonts(px)
         metrics = QFontMetricsF(plain)
-        is_later = view.has_position and row.at_ns > view.now_ns
-        muted = theme.text_tertiary if is_later else theme.text_secondary
+        muted = theme.text_secondary
         time = self._time(row)
         _write(painter, OUTDENT, area, time, plain, muted)
         # In the repeated hour of autumn, a time has its UTC offset.
@@ -82,8 +80,8 @@ class RowDelegate(QStyledItemDelegate):
         else:
             symbol = _symbol(row)
             is_loud = row.is_lasting or row.kind in {RowKind.OUTAGES, RowKind.ERRORS}
-            colour = lasting_colour(symbol, theme) if is_loud and not is_later else theme.text_tertiary
-            draw_symbol(painter, symbol, centre, colour, scaled(_SYMBOL_PX))
+            colour = lasting_colour(symbol, theme) if is_loud else theme.text_tertiary
+            draw_symbol(painter, symbol, centre, colour, scaled(px + 1))
         if line.folded:
             arrow = "chevron_down" if line.is_open else "chevron_right"
             draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), muted)
@@ -95,7 +93,7 @@ class RowDelegate(QStyledItemDelegate):
         is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS}
         font = plain if is_routine else bold
         subject, rest = fitted(view.names.shorten(row.subject), view.names.shorten(row.rest), font, plain, right - left)
-        _write(painter, left, area, subject, font, muted if is_later else theme.text)
+        _write(painter, left, area, subject, font, theme.text)
         _write(painter, left + QFontMetricsF(font).horizontalAdvance(f"{subject} "), area, rest, plain, muted)
 
     def _time(self, row: Row) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from PySide6.QtCore import QEvent, QItemSelection, QItemSelectionModel, QPoint, QRect, Qt, Signal
+from PySide6.QtCore import QEvent, QItemSelectionModel, QPoint, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
@@ -37,7 +37,7 @@ class RowList(QListView):
         super().__init__()
         self._view, self._model = view, model
         self._is_silent = False
-        self._kept: tuple[list[str], str, list[str]] = [], "", []  # keys: selected, current, and in view
+        self._anchors: list[str] | None = None  # the keys in view, while the model changes
         self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)
         self.delegate = RowDelegate(view, model)
         self.setItemDelegate(self.delegate)
@@ -52,8 +52,8 @@ class RowList(QListView):
         self.setSelectionMode(QAbstractItemView.SelectionMode.ExtendedSelection)
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.viewport().setCursor(Qt.CursorShape.PointingHandCursor)
-        model.modelAboutToBeReset.connect(self._keep)
-        model.modelReset.connect(self._restore)
+        model.about_to_change.connect(self._note_position)
+        model.changed.connect(self._keep_position)
         self.newer, self.older = QPushButton(self), QPushButton("Older rows", self)
         """The first leads to the rows that arrived while the list was held, the second stands in for scrolling."""
         for button in (self.newer, self.older):
@@ -138,25 +138,14 @@ class RowList(QListView):
         with self._silently():
             self.selectionModel().setCurrentIndex(self._model.index(self._model.places[key]), _FLAG.ClearAndSelect)
 
-    def _keep(self) -> None:
-        lines, current = self._model.lines, self.current
-        in_view = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
-        self._kept = (
-            [lines[index.row()].key for index in self.selectedIndexes()],
-            current.key if current else "",
-            in_view,
-        )
+    def _note_position(self) -> None:
+        self._anchors = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
 
-    def _restore(self) -> None:
-        (selected, current, in_view), model = self._kept, self._model
-        selection = QItemSelection()
-        for index in (model.index(model.places[key]) for key in selected if key in model.places):
-            selection.select(index, index)
+    def _keep_position(self) -> None:
+        """Keep the same rows in view. Qt keeps the number of the top row."""
+        anchors, self._anchors, places = self._anchors or [], None, self._model.places
         self.doItemsLayout()
-        with self._silently():
-            self.selectionModel().setCurrentIndex(model.index(model.places.get(current, -1)), _FLAG.NoUpdate)
-            self.selectionModel().select(selection, _FLAG.ClearAndSelect)
-        tops = (model.places[key] - offset for offset, key in enumerate(in_view) if key in model.places)
+        tops = (places[key] - offset for offset, key in enumerate(anchors) if key in places)
         self.verticalScrollBar().setValue(next(tops, 0))
 
     def _open(self, line: Line) -> None:
@@ -180,7 +169,7 @@ class RowList(QListView):
     def currentChanged(self, current: Index, previous: Index) -> None:
         """Open the row that the user has stepped to."""
         super().currentChanged(current, previous)
-        if not self._is_silent and current.isValid():
+        if not self._is_silent and self._anchors is None and current.isValid():
             line = self._model.lines[current.row()]
             self.opened.emit(line.folded[0] if line.folded else line.row)
 

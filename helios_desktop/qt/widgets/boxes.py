@@ -1,6 +1,7 @@
 """Rows and columns of widgets in one expression."""
 
-from PySide6.QtWidgets import QBoxLayout, QLayout, QWidget
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QBoxLayout, QLayout, QScrollArea, QWidget
 
 Part = QWidget | QLayout | None
 """None is empty space that stretches."""
@@ -31,3 +32,14 @@ def _filled(box: QBoxLayout, parts: tuple[Part, ...], gap: int, margins: Margins
         else:
             box.addWidget(part, part is grows)
     return box
+
+
+def scroll_area(content: QWidget) -> QScrollArea:
+    """Return a transparent area that scrolls `content` vertically, and is no tab stop."""
+    content.setProperty("kind", "ground")
+    area = QScrollArea()
+    area.setWidgetResizable(True)
+    area.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+    area.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+    area.setWidget(content)
+    return area

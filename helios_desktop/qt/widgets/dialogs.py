@@ -7,51 +7,44 @@ from typing import Final
 
 from PySide6.QtCore import (
     QAbstractItemModel,
-    QEvent,
     QFileInfo,
     QMimeData,
     QModelIndex,
-    QObject,
     QPersistentModelIndex,
     QSize,
     Qt,
 )
-from PySide6.QtGui import QFocusEvent, QFont, QHideEvent, QKeyEvent, QMouseEvent, QShowEvent
+from PySide6.QtGui import QFocusEvent, QKeyEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QDialog,
+    QDialogButtonBox,
     QFileDialog,
     QFormLayout,
-    QFrame,
-    QHBoxLayout,
     QLabel,
     QLayout,
     QPushButton,
-    QScrollArea,
     QTableView,
     QVBoxLayout,
     QWidget,
 )
 
 from helios_desktop.qt.style.measures import scaled
-from helios_desktop.qt.style.style_sheet import GAP, SPACE, TITLE
-from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.widgets.labels import make_label
+from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
+from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
+from helios_desktop.qt.widgets.labels import make_rule
 
-WIDTH: Final = 880
+NARROW: Final = 560
+MEDIUM: Final = 720
+WIDE: Final = 880
+"""The widths of dialogs, in pixels at the usual font size."""
 PADDING: Final = 24
 GUTTER: Final = 112
 """The width of the labels before fields."""
 _FIELD: Final = 30
-_HEADER: Final = 64
-_FOOTER: Final = 63
-_OUTSIDE: Final = 24
-"""How much of the window stays visible around a dialog."""
 _FRAME: Final = QSize(16, 48)
 """Room for the borders and the title bar, whose size is unknown until the window is shown."""
 _MEASURED_ROWS: Final = 100
-_ROW_PX: Final = 22
 Index = QModelIndex | QPersistentModelIndex
 """The index in calls from Qt to a model."""
 
@@ -122,152 +115,69 @@ async def show_dialog(dialog: QDialog) -> int:
             dialog.close()
 
 
-class FramedDialog(QDialog):
-    """A non-modal dialog with a fixed header and footer, and a `body` that scrolls.
+class Dialog(QDialog):
+    """A dialog whose `body` scrolls if the screen is too small, above a row of buttons.
 
-    It has no system title bar, so the user drags it by its header.
-
-    height: for a body that scrolls by itself; 0 to fit the dialog to its content
-    header: the layout between the title and the close button
+    Args:
+        title: The text of the title bar.
+        parent: A widget of the window that it belongs to.
+        width: `NARROW`, `MEDIUM` or `WIDE`.
+        height: In pixels, for a body that scrolls by itself; 0 to fit the dialog to its content.
     """
 
-    def __init__(self, title: str, parent: QWidget | None, width: int = WIDTH, height: int = 0) -> None:
-        super().__init__(parent, Qt.WindowType.Dialog | Qt.WindowType.FramelessWindowHint)
-        self._preferred_width, self._fixed_height = scaled(width), scaled(height)
-        self._head, self._content = QWidget(), QWidget()
-        self._close = FlatButton("", "close")
-        self.header, self.body, self.footer = QHBoxLayout(), QVBoxLayout(), QHBoxLayout()
-        self.title = make_label(title, font=ui_font(TITLE, QFont.Weight.DemiBold))
+    def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
+        super().__init__(parent)
         self.setWindowTitle(title)
-        self._was_moved = False
-        self._build_frame()
+        self._wanted = QSize(scaled(width), scaled(height))
+        self._content, self._buttons = QWidget(), QDialogButtonBox()
+        self.body = QVBoxLayout(self._content)
+        self.body.setContentsMargins(PADDING, PADDING, PADDING, PADDING)
+        self._footer = hbox(None, self._buttons, margins=(PADDING, PAD, PADDING, PAD))
+        content = self._content if height else scroll_area(self._content)
+        self.setLayout(vbox(content, make_rule(), self._footer, grows=content))
 
     def fit(self) -> None:
-        """Resize the dialog to its content, within the window, and centre it unless the user has moved it."""
-        parent = self.parentWidget()
-        window = self if parent is None else parent.window()
-        room = (window.size() if window is not self else self.screen().availableSize()) - QSize(_OUTSIDE, _OUTSIDE)
-        width = min(self._preferred_width, max(room.width(), 320))
+        """Resize the dialog to its content, within the screen."""
+        width = min(self._wanted.width(), (self.screen().availableSize() - _FRAME).width())
         self.body.activate()
         wraps = self.body.hasHeightForWidth()
-        needed = self.body.totalHeightForWidth(width - 2) if wraps else self.body.totalSizeHint().height()
-        if not self._fixed_height:
+        needed = self.body.totalHeightForWidth(width) if wraps else self.body.totalSizeHint().height()
+        if not self._wanted.height():
             self._content.setMinimumHeight(needed)  # else wrapped text would be cut off instead of scrolling
-        wanted = self._fixed_height or _HEADER + _FOOTER + 4 + needed
-        self.resize(width, min(wanted, max(room.height(), 240)))
-        if not self._was_moved:
-            self.move(window.mapToGlobal(window.rect().center()) - self.rect().center())
+        resize_to_screen(self, width, self._wanted.height() or needed + self._footer.sizeHint().height() + SPACE)
 
     def add_buttons(self, *buttons: QPushButton, left: Iterable[QWidget] = (), takes_enter: bool = True) -> None:
-        """Fill the footer: `left` and the buttons at the right, the primary one last.
+        """Fill the row below the body. The caller connects the buttons.
 
-        takes_enter: Enter presses the primary button, wherever the focus is
+        Args:
+            *buttons: The primary one last. They appear in the order that the desktop prefers.
+            left: Further widgets, at the left end.
+            takes_enter: Enter presses the primary button, wherever the focus is.
         """
+        roles = QDialogButtonBox.ButtonRole
         for number, widget in enumerate(left):
-            self.footer.addSpacing(GAP if number and isinstance(widget, QLabel) else 0)
-            self.footer.addWidget(widget)
-        self.footer.addStretch(1)
+            self._footer.insertWidget(number, widget)
         for button in buttons:
-            self.footer.addWidget(button)
+            is_default = takes_enter and button is buttons[-1]
+            self._buttons.addButton(button, roles.AcceptRole if is_default else roles.RejectRole)
         for button in self.findChildren(QPushButton):
             button.setAutoDefault(False)
         buttons[-1].setProperty("kind", "primary")
         buttons[-1].setDefault(takes_enter)
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Position the dialog, and focus its first field."""
-        super().showEvent(event)
+        """Fit the dialog before Qt centres it."""
         if not event.spontaneous():
             self.fit()
-        for field in self._head.findChildren(QWidget, options=Qt.FindChildOption.FindDirectChildrenOnly):
-            if field is not self._close:
-                self.setTabOrder(field, self._close)
-        if self.focusWidget() is None:
-            # Qt would give it to the button that closes the dialog.
-            fields = (field for field in self.findChildren(QWidget) if _takes_focus(field) and field.isVisibleTo(self))
-            next((field for field in fields if field is not self._close), self._close).setFocus()
-
-    def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Move the dialog by its header."""
-        handle = self.windowHandle()
-        if event.button() is Qt.MouseButton.LeftButton and event.position().y() < _HEADER and handle is not None:
-            self._was_moved = handle.startSystemMove()
-
-    def _build_frame(self) -> None:
-        frame, scroll, content = QFrame(), QScrollArea(self), self._content
-        frame.setProperty("kind", "dialog")
-        content.setProperty("kind", "ground")
-        head, foot, close = self._head, QFrame(), self._close
-        head.setFixedHeight(_HEADER)
-        foot.setFixedHeight(_FOOTER)
-        foot.setProperty("kind", "footer")
-        close.setAccessibleName("Close")
-        close.clicked.connect(self.reject)
-        row = QHBoxLayout(head)
-        row.setContentsMargins(PADDING, 0, PADDING - GAP, 0)
-        row.setSpacing(0)
-        row.addWidget(self.title)
-        row.addLayout(self.header, 1)
-        row.addWidget(close)
-        content.setLayout(self.body)
-        self.body.setContentsMargins(PADDING, 0, PADDING, PADDING)
-        foot.setLayout(self.footer)
-        self.footer.setContentsMargins(PADDING, 0, PADDING, 0)
-        self.footer.setSpacing(GAP)
-        scroll.setWidgetResizable(True)
-        scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        if not self._fixed_height:
-            scroll.setWidget(content)
-        column, outer = QVBoxLayout(frame), QVBoxLayout(self)
-        for layout in (column, outer):
-            layout.setContentsMargins(0, 0, 0, 0)
-            layout.setSpacing(0)
-        column.setContentsMargins(1, 1, 1, 1)
-        column.addWidget(head)
-        column.addWidget(content if self._fixed_height else scroll, 1)
-        column.addWidget(foot)
-        outer.addWidget(frame)
-
-
-class ModalDialog(FramedDialog):
-    """A dialog over its window, which is dimmed until the dialog is closed."""
-
-    def __init__(self, title: str, parent: QWidget | None, width: int = WIDTH, height: int = 0) -> None:
-        super().__init__(title, parent, width, height)
-        self._scrim: QFrame | None = None
-        self.setWindowModality(Qt.WindowModality.WindowModal)
-
-    def showEvent(self, event: QShowEvent) -> None:
-        """Dim the window."""
         super().showEvent(event)
-        parent = self.parentWidget()
-        if parent is not None and self._scrim is None:
-            window = parent.window()
-            self._scrim = QFrame(window)
-            self._scrim.setProperty("kind", "scrim")
-            self._scrim.setGeometry(window.rect())
-            self._scrim.show()
-            window.installEventFilter(self)
-
-    def hideEvent(self, event: QHideEvent) -> None:
-        """Stop dimming the window."""
-        super().hideEvent(event)
-        if self._scrim is not None:
-            self._scrim.window().removeEventFilter(self)
-            self._scrim.deleteLater()
-            self._scrim = None
-
-    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Follow the size of the window."""
-        if event.type() is QEvent.Type.Resize and self._scrim is not None and watched is self._scrim.parent():
-            self._scrim.setGeometry(self._scrim.window().rect())
-            self.fit()
-        return False
 
 
-def _takes_focus(field: QWidget) -> bool:
-    return bool(field.focusPolicy() & Qt.FocusPolicy.TabFocus) and field.isEnabled()
+class ModalDialog(Dialog):
+    """A `Dialog` that blocks the input to its window."""
+
+    def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
+        super().__init__(title, parent, width, height)
+        self.setWindowModality(Qt.WindowModality.WindowModal)
 
 
 def make_form() -> QFormLayout:
@@ -324,8 +234,7 @@ class DialogTable(QTableView):
         self.horizontalHeader().setResizeContentsPrecision(_MEASURED_ROWS)
         rows = self.verticalHeader()
         rows.hide()
-        rows.setMinimumSectionSize(_ROW_PX)
-        rows.setDefaultSectionSize(_ROW_PX)
+        rows.setDefaultSectionSize(self.fontMetrics().height() + GAP)
         model.modelReset.connect(self._select_first)
 
     def _select_first(self) -> None:

@@ -7,7 +7,6 @@ from PySide6.QtGui import QColor, QResizeEvent
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
 from helios_desktop.qt.style.measures import measures_for, scaled
-from helios_desktop.qt.style.theme import Band
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.labels import Symbol, Text
 from helios_desktop.qt.widgets.painting import MEDIUM, fitting_size, measure_text
@@ -28,8 +27,9 @@ class Heading(QWidget):
 
     def __init__(self) -> None:
         super().__init__()
-        self._symbol, self.title, self.duration, self.sentence = Symbol(), Text(MEDIUM), Text(), Text()
-        self._shown: tuple[Headline, Band, str, QColor | None] | None = None
+        self._symbol = Symbol()
+        self.title, self.duration, self.sentence = Text("emphasis", MEDIUM), Text("faint"), Text("dim")
+        self._shown: tuple[Headline, str, QColor | None] | None = None
         for label in (self.title, self.sentence):
             label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
             label.setFocusPolicy(Qt.FocusPolicy.NoFocus)
@@ -38,19 +38,19 @@ class Heading(QWidget):
         first = hbox(self._symbol, self.title, self.duration, gap=_GAP, grows=self.duration)
         self.setLayout(vbox(first, self.sentence, gap=4))
 
-    def display(self, headline: Headline, band: Band, symbol: str = "", symbol_colour: QColor | None = None) -> None:
-        """Show a headline in the colours of this band."""
-        self._shown = headline, band, symbol, symbol_colour
+    def display(self, headline: Headline, symbol: str = "", symbol_colour: QColor | None = None) -> None:
+        """Show a headline after a symbol from `icons.SHAPES`, which by default has the colour of the text."""
+        self._shown = headline, symbol, symbol_colour
         measures, (text, duration, sentence) = measures_for(self.window().width()), headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
         if duration and measure_text(text + duration, px, MEDIUM) > room:
             duration, sentence = "", f"{duration[0].upper()}{duration[1:]}. {sentence}"
-        self._symbol.display(symbol, symbol_colour or band.emphasis, symbol_px)
-        self.title.display(text, band.emphasis, px)
-        self.duration.display(duration, band.muted, px)
-        self.sentence.display(sentence, band.text, measures.title)
+        self._symbol.display(symbol, symbol_colour or self.title.palette().windowText().color(), symbol_px)
+        self.title.display(text, px)
+        self.duration.display(duration, px)
+        self.sentence.display(sentence, measures.title)
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
         """Follow the size of the window."""

@@ -6,6 +6,7 @@ from PySide6.QtCore import QSize, Qt
 from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
 
+from helios_desktop.core.model.health import Health
 from helios_desktop.qt.style.icons import ICON_PX, symbol_pixmap
 from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
@@ -74,16 +75,15 @@ class ElidedLabel(QLabel):
 
 
 class Text(ElidedLabel):
-    """A line in a colour of its own. It asks for its whole width, but can do with less."""
+    """A line that asks for its whole width, but can do with less."""
 
-    def __init__(self, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-        super().__init__("")
+    def __init__(self, kind: str = "", weight: QFont.Weight = QFont.Weight.Normal) -> None:
+        super().__init__(kind)
         self.weight = weight
         self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Preferred)
 
-    def display(self, line: str, colour: QColor, px: int = BODY) -> None:
-        """Show this line in this colour and font size."""
-        tint(self, colour)
+    def display(self, line: str, px: int = BODY) -> None:
+        """Show this line in this font size."""
         show_font(self, px, self.weight)
         self.show_line(line)
 
@@ -179,11 +179,24 @@ def _layout_size(label: QLabel) -> tuple[int, int, int]:
     return 0 if is_any_width else hint.width(), hint.height(), minimum.width()
 
 
-def show_kind(label: QWidget, kind: str) -> None:
-    """Change the `kind` of a widget, and apply its style, which Qt does not do by itself."""
-    if label.property("kind") != kind:
-        label.setProperty("kind", kind)
-        label.style().polish(label)
+def show_kind(widget: QWidget, kind: str) -> None:
+    """Select the rules of the style sheet for this `kind` of widget; "" for the plain ones."""
+    _restyle(widget, "kind", kind)
+
+
+def show_health(area: QWidget, level: Health) -> None:
+    """Give a widget and the labels and buttons in it the colours of a state."""
+    _restyle(area, "health", level.value)
+
+
+def _restyle(widget: QWidget, name: str, value: str) -> None:
+    if widget.property(name) != value:
+        widget.setProperty(name, value)
+        # Qt does not apply the style sheet again when a property changes.
+        for part in (widget, *widget.findChildren(QWidget)):
+            part.style().unpolish(part)
+            part.style().polish(part)
+        QWidget.update(widget)
 
 
 def show_tip(widget: QWidget, text: str) -> None:
@@ -199,14 +212,6 @@ def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
         return ""
     show_tip(widget, line)
     return widget.toolTip()
-
-
-def tint(label: QWidget, colour: QColor) -> None:
-    """Set the text colour if it changed."""
-    # A palette would be reset with the style sheet of the window. The dot keeps the colour from the tool tip.
-    sheet = f".{type(label).__name__} {{ color: {colour.name()}; }}"
-    if sheet != label.styleSheet():
-        label.setStyleSheet(sheet)
 
 
 def plain_tip(text: str) -> str:

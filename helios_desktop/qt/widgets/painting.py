@@ -6,10 +6,8 @@ from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygonF
-from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.short_names import ShortNames
-from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
 from helios_desktop.qt.style.theme import BADGES, Theme, text_colour_on, ui_font
 
@@ -97,11 +95,6 @@ def _draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill:
     return area.right()
 
 
-def scale_of(widget: QWidget) -> float:
-    """Return how much larger text is in the window of this widget than in a small one."""
-    return measures_for(widget.window().width()).body / BODY
-
-
 def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
     """Fill a rounded area."""
     painter.save()
@@ -110,20 +103,6 @@ def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: flo
     painter.setBrush(colour)
     painter.drawRoundedRect(area, radius, radius)
     painter.restore()
-
-
-def draw_focus(
-    painter: QPainter, widget: QWidget, theme: Theme, radius: float = RADIUS, colour: QColor | None = None
-) -> None:
-    """Draw the focus ring inside a widget, if it has the focus and the user navigates by keyboard."""
-    if widget.hasFocus() and widget.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
-        painter.save()
-        painter.resetTransform()
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(QPen(colour or theme.accent, 2))
-        painter.setBrush(Qt.BrushStyle.NoBrush)
-        painter.drawRoundedRect(QRectF(widget.rect()).adjusted(1, 1, -1, -1), radius, radius)
-        painter.restore()
 
 
 def draw_graph(

@@ -22,14 +22,22 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
-from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
+from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
+from helios_desktop.qt.widgets.buttons import PADDING, RowButton, ToolButton
 from helios_desktop.qt.widgets.heading import Headline
-from helios_desktop.qt.widgets.labels import Badge, Symbol, Text, make_label, show_font, show_text, show_tip, tint
+from helios_desktop.qt.widgets.labels import (
+    Badge,
+    Symbol,
+    Text,
+    make_label,
+    show_font,
+    show_health,
+    show_text,
+    show_tip,
+)
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
@@ -40,10 +48,9 @@ from helios_desktop.qt.widgets.painting import (
     round_axis_top,
 )
 from helios_desktop.qt.window.header import headline_of
-from helios_desktop.qt.window.layout import scroll_area
+from helios_desktop.qt.wording.card_text import Card, cards_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
-from helios_desktop.qt.wording.tile_text import Tile, tiles_of
 
 _COMMITS: Final = SeriesKey("commit_rate", "", "value")
 _VALID_S: Final = 15.0
@@ -68,7 +75,7 @@ class ClusterSummary(NamedTuple):
     environment: str
     level: Health
     headline: Headline
-    nodes: tuple[Tile, ...] = ()
+    nodes: tuple[Card, ...] = ()
     commits: float | None = None
 
     @property
@@ -76,7 +83,7 @@ class ClusterSummary(NamedTuple):
         """Everything on the card, for screen readers."""
         headline = self.headline
         parts = (self.name, self.environment, f"{headline.text} {headline.duration}".strip(), headline.sentence)
-        return ". ".join(part for part in (*parts, *(tile.text for tile in self.nodes)) if part)
+        return ". ".join(part for part in (*parts, *(card.text for card in self.nodes)) if part)
 
 
 class AllClusters(QWidget):
@@ -91,8 +98,8 @@ class AllClusters(QWidget):
         super().__init__()
         self._view = view
         self._host = host
-        self.cluster = FlatButton("All clusters", opens=True)
-        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
+        self.cluster = ToolButton("All clusters", kind="title", opens=True)
+        self.search = ToolButton("Search", "search")
         self.cards: dict[OpenCluster, ClusterCard] = {}
         self.incidents: list[IncidentButton] = []
         self._listed: list[ClusterIncident] = []
@@ -106,9 +113,6 @@ class AllClusters(QWidget):
 
     def refresh(self) -> None:
         """Update the cards, the worst cluster first, and the incidents."""
-        theme = self._view.theme
-        self.cluster.set_colours(theme.text, theme.text_secondary, theme.accent)
-        self.search.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
         opened = self._host.opened
         for gone in self.cards.keys() - set(opened):
             self.cards.pop(gone).deleteLater()
@@ -157,7 +161,6 @@ class AllClusters(QWidget):
         bar = hbox(self.cluster, None, self.search, margins=(MARGIN - PADDING, 5, MARGIN - PADDING, 5))
         self.setLayout(vbox(bar, self._scroll))
         self._content.setLayout(vbox(self._grid, self._heading, self._rows, None, gap=_GAP, margins=(_GAP, 0, _GAP, 0)))
-        self.cluster.set_font_size(13, SEMIBOLD)
         self._heading.setContentsMargins(OUTDENT, _GAP, 0, 0)
         self._heading.hide()
         self.setAccessibleName("All clusters")
@@ -185,7 +188,7 @@ class IncidentButton(RowButton):
     def __init__(self, view: ViewContext, listed: ClusterIncident) -> None:
         super().__init__()
         self._view, self._listed = view, listed
-        self._symbol, self._texts = Symbol(), (Text(), Text(), Text(MEDIUM), Text())
+        self._symbol, self._texts = Symbol(), (Text("dim"), Text("dim"), Text("", MEDIUM), Text("dim"))
         when, cluster, sentence, duration = self._texts
         when.setFixedWidth(scaled(112))
         cluster.setFixedWidth(scaled(88))
@@ -203,7 +206,7 @@ class IncidentButton(RowButton):
         self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
         lines = when, opened.shown_config.name, opened.names.shorten(row.sentence), row.duration
         for label, line in zip(self._texts, lines, strict=True):
-            label.display(line, theme.text if label.weight is MEDIUM else theme.text_secondary, px)
+            label.display(line, px)
 
 
 class ClusterCard(RowButton):
@@ -213,13 +216,13 @@ class ClusterCard(RowButton):
         super().__init__()
         self._view, self._opened, self._problems = view, opened, ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
-        self._name, self.badge, self._domain = Text(SEMIBOLD), Badge(), Text()
-        self._title, self._duration, self._sentence = Text(MEDIUM), Text(), make_label()
+        self._name, self.badge, self._domain = Text("", SEMIBOLD), Badge(), Text("faint")
+        self._title, self._duration, self._sentence = Text("emphasis", MEDIUM), Text("faint"), make_label(kind="dim")
         self._title.setFixedHeight(scaled(40))
         self._sentence.setWordWrap(True)
         self._sentence.setAlignment(Qt.AlignmentFlag.AlignTop)
         self._nodes: list[tuple[Symbol, Text, Text, Text]] = []
-        self._rows, self._commits, self._rate = vbox(gap=10, margins=(0, _GAP, 0, _GAP)), Text(), Text()
+        self._rows, self._commits, self._rate = vbox(gap=10, margins=(0, _GAP, 0, _GAP)), Text("faint"), Text("")
         top = hbox(self._name, self.badge, self._domain, grows=self._domain)
         title = hbox(self._title, self._duration, gap=12, grows=self._duration)
         commits = hbox(self._commits, None, self._rate)
@@ -233,28 +236,27 @@ class ClusterCard(RowButton):
         band, is_plain = theme.band(summary.level), summary.level is Health.HEALTHY
         ink, room = theme.text if is_plain else band.text, self.width() - 2 * OUTDENT
         self.setAccessibleName(summary.text)
-        show_tip(self, "\n".join(tile.node for tile in summary.nodes))
-        self.set_fill(None if is_plain else band.fill)
-        self._name.display(summary.name, ink, measures.body)
+        show_tip(self, "\n".join(card.node for card in summary.nodes))
+        show_health(self, summary.level)
+        self._name.display(summary.name, measures.body)
         fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
         self.badge.show_text(summary.environment, fill, ink)
-        self._domain.display(self._opened.names.label, band.muted, measures.body)
+        self._domain.display(self._opened.names.label, measures.body)
         px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
-        self._title.display(headline.text, band.emphasis, px)
-        self._duration.display(headline.duration, band.muted, px)
+        self._title.display(headline.text, px)
+        self._duration.display(headline.duration, px)
         show_font(self._sentence, measures.title)
         show_text(self._sentence, headline.sentence)
-        tint(self._sentence, band.text)
-        self._commits.display("Commits", band.muted, measures.body)
-        self._rate.display(rate_text(summary.commits), ink, measures.title)
+        self._commits.display("Commits", measures.body)
+        self._rate.display(rate_text(summary.commits), measures.title)
         self._keep_rows(len(summary.nodes))
-        for tile, (symbol, name, state, brief) in zip(summary.nodes, self._nodes, strict=True):
+        for card, (symbol, name, state, brief) in zip(summary.nodes, self._nodes, strict=True):
             symbol.display(
-                tile.symbol, band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(tile.role)
+                card.symbol, band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(card.role)
             )
-            name.display(fit_name(self._opened.names, tile.node, measures.body, room / 2), ink, measures.body)
-            state.display(tile.state, band.muted, measures.body)
-            brief.display(tile.brief, band.muted, measures.body)
+            name.display(fit_name(self._opened.names, card.node, measures.body, room / 2), measures.body)
+            state.display(card.state, measures.body)
+            brief.display(card.brief, measures.body)
         self.update()
 
     def _keep_rows(self, count: int) -> None:
@@ -262,9 +264,9 @@ class ClusterCard(RowButton):
             for label in self._nodes.pop():
                 label.deleteLater()
         while len(self._nodes) < count:
-            brief = Text()
+            brief = Text("faint")
             brief.setAlignment(Qt.AlignmentFlag.AlignRight)
-            self._nodes.append((Symbol(), Text(SEMIBOLD), Text(), brief))
+            self._nodes.append((Symbol(), Text("", SEMIBOLD), Text("faint"), brief))
             self._rows.addLayout(hbox(*self._nodes[-1], grows=brief))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
@@ -319,7 +321,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         environment_of(source),
         health.level,
         headline_of(state, health, problem, now_ns),
-        tuple(tiles_of(state, health, now_ns, view.times)),
+        tuple(cards_of(state, health, now_ns, view.times)),
         _current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )
 

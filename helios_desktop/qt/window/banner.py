@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt, QTimer, QUrl, Signal
-from PySide6.QtGui import QDesktopServices, QFont
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QLabel, QLineEdit, QSizePolicy
 
 from helios_desktop.core.cluster.state import observers_by_node
@@ -23,8 +23,9 @@ from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.announcements import announce
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
@@ -35,7 +36,6 @@ from helios_desktop.qt.wording.connection_text import (
     set_aside_text,
 )
 
-_ADDRESSES_PX: Final = 320
 _MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 20_000
 """How long a confirmation is shown. It would hide a problem."""
@@ -71,15 +71,15 @@ class Banner(QFrame):
         self._symbol = QLabel()
         self.label = QLabel()
         self.countdown = QLabel()
-        self.reconnect = FlatButton("Reconnect now")
-        self.sign_in = FlatButton("Sign in")
-        self.go_to = FlatButton("Show")
+        self.reconnect = ToolButton("Reconnect now", kind="filled")
+        self.sign_in = ToolButton("Sign in", kind="filled")
+        self.go_to = ToolButton("Show", kind="filled")
         self.addresses = QLineEdit()
-        self.add = FlatButton("Add")
-        self.drop = FlatButton("Drop its address")
-        self.copy = FlatButton("Copy details")
-        self.open_file = FlatButton("Open")
-        self.dismiss = FlatButton("Dismiss")
+        self.add = ToolButton("Add", kind="filled")
+        self.drop = ToolButton("Drop its address", kind="filled")
+        self.copy = ToolButton("Copy details", kind="filled")
+        self.open_file = ToolButton("Open", kind="filled")
+        self.dismiss = ToolButton("Dismiss", kind="filled")
         self._buttons = (
             self.reconnect,
             self.sign_in,
@@ -260,10 +260,12 @@ class Banner(QFrame):
         return True
 
     def _show(
-        self, level: Health, cause: str, step: str, *offered: FlatButton, symbol: str = "", wait: str = ""
+        self, level: Health, cause: str, step: str, *offered: ToolButton, symbol: str = "", wait: str = ""
     ) -> None:
         self.countdown.setText(wait)
         theme = self._view.theme
+        if self.isHidden() or (cause, step) != self._shown:
+            announce(self, f"{cause} {step}".strip())
         self._shown, self._details = (cause, step), f"{cause}\n{step}".strip()
         cause = self._view.names.shorten(cause)
         emphasis = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
@@ -276,8 +278,6 @@ class Banner(QFrame):
             button.setVisible(button in offered)
         self.addresses.setVisible(self.add in offered)
         self.copy.setHidden(not {self.add, self.drop, self.go_to}.isdisjoint(offered) or level is Health.HEALTHY)
-        for button in self._buttons:
-            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         self.show()
 
     def _dismiss(self) -> None:
@@ -304,7 +304,7 @@ class Banner(QFrame):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
         self.drop.clicked.connect(lambda: self.gateway_dropped.emit(self._offered_gateway))
         self.addresses.setAccessibleName("Addresses of the other gateways")
-        self.addresses.setMinimumWidth(_ADDRESSES_PX)
+        self.addresses.setMinimumWidth(self.fontMetrics().horizontalAdvance("http://localhost:8001, " * 2))
         self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))
         self.open_file.clicked.connect(self._open_written)
         self._confirmation_timer.timeout.connect(self._hide_confirmation)
@@ -317,7 +317,6 @@ class Banner(QFrame):
         row.addWidget(self.countdown)
         row.addWidget(self.addresses)
         for button in self._buttons:
-            button.set_font_size(13, QFont.Weight.Medium)
             row.addWidget(button)
         self.hide()
 

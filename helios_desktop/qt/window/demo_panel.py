@@ -4,9 +4,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from PySide6.QtCore import QRectF, QSize, Qt
-from PySide6.QtGui import QFont, QPainter, QPaintEvent
-from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
@@ -15,19 +14,16 @@ from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.style.measures import MARGIN
-from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import scroll_area
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
-from helios_desktop.qt.widgets.painting import draw_background, draw_focus
-from helios_desktop.qt.window.layout import scroll_area
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
 
 STOP_LEADER: Final = "Stop the leader"
 SLOW_MS: Final = 200
 _SPEEDS: Final = (1, 5, 10, 50)
-_ROW_PX: Final = 30
-_GAP_PX: Final = 6
 _COLUMNS: Final = 6
 """So that a row has room for one, two or three buttons of equal width."""
 _MAX_NAMED_NODES: Final = 4
@@ -67,17 +63,17 @@ class DemoPanel(QWidget):
         """When each fault began, by its id and node."""
         self._speed = _SPEEDS[0]
         self.title = "Faults"
-        self.nodes: dict[str, FaultButton] = {}
+        self.nodes: dict[str, QPushButton] = {}
         self.buttons: dict[str, FaultButton] = {}
         """The buttons by the id of a fault, or by the name of a command."""
-        self.error = make_note(kind="")
+        self.error = make_note(kind="problem")
         self.address = make_note(kind="")
-        self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(2)]
-        self._hint = make_label("Other clients can connect to it:")
+        self._headings = [make_label(kind="heading") for _heading in range(2)]
+        self._hint = make_note("Other clients can connect to it:")
         self._choice = QFrame()
         self._choice.setProperty("kind", "well")
         self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
-        self.leader = FlatButton()
+        self.leader = ToolButton(STOP_LEADER, "stop", kind="primary")
         """For the headline band: stops the leader, or starts a node that is stopped."""
         self.leader.clicked.connect(self._stop_or_start)
         self._build()
@@ -96,22 +92,18 @@ class DemoPanel(QWidget):
 
     def refresh(self) -> None:
         """Update the list of nodes and the duration of each fault."""
-        state, theme, now_ns = self._view.state, self._view.theme, self._view.now_ns
+        state, now_ns = self._view.state, self._view.now_ns
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
         for node, button in self.nodes.items():
             name = node if len(self.nodes) <= _MAX_NAMED_NODES else node.removeprefix("node")
-            button.show_state(name, is_on=node == self._node)
+            button.setText(name)
+            button.setChecked(node == self._node)
         for fault in FAULTS:
             since_ns = self._since_ns.get((fault.id, self._node))
-            self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns), is_on=since_ns is not None)
+            self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns))
         self.buttons["speed"].show_state(f"Speed: {self._speed}×")
         show_text(self._headings[0], f"Commands to {self._node}")
-        for heading in self._headings:
-            tint(heading, theme.text)
-        tint(self._hint, theme.text_secondary)
-        tint(self.address, theme.text)
-        tint(self.error, theme.critical_text)
         self.error.setVisible(bool(self.error.text()))
 
     def refresh_leader(self) -> None:
@@ -154,7 +146,12 @@ class DemoPanel(QWidget):
             button.deleteLater()
         self.nodes = {}
         for number, node in enumerate(nodes):
-            self.nodes[node] = button = FaultButton(self._view, partial(self._choose, node), is_choice=True)
+            self.nodes[node] = button = QPushButton()
+            button.setCheckable(True)
+            button.setAutoExclusive(True)
+            button.setProperty("kind", "segment")
+            button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+            button.clicked.connect(lambda _is_checked, node=node: self._choose(node))
             self._node_grid.addWidget(button, 0, number)
         if self._node not in self.nodes:
             self._node = next(iter(nodes), "")
@@ -243,7 +240,7 @@ class DemoPanel(QWidget):
         column.setSpacing(12)
         self._node_grid.setContentsMargins(1, 1, 1, 1)
         self._node_grid.setSpacing(0)
-        self._grid.setSpacing(_GAP_PX)
+        self._grid.setSpacing(GAP)
         column.addWidget(self._choice)
         column.addLayout(self._grid)
         column.addStretch(1)
@@ -280,7 +277,7 @@ class DemoPanel(QWidget):
 
     def _add(self, key: str, text: str, run: Callable[[], None], tip: str = "", *, half: int = 0) -> None:
         """Add a button: in the left half of a row, in the right half, or in a whole row."""
-        button = self.buttons[key] = FaultButton(self._view, run)
+        button = self.buttons[key] = FaultButton(run)
         button.show_state(text)
         button.setToolTip(tip)
         row = self._grid.rowCount() - (half == 2)
@@ -288,57 +285,22 @@ class DemoPanel(QWidget):
         self._grid.addWidget(button, row, width if half == 2 else 0, 1, width)
 
 
-class FaultButton(QAbstractButton):
-    """A wide button that shows whether something is on, and for how long.
+class FaultButton(QPushButton):
+    """A button that calls `run`, and shows whether its fault `is_on`. The cluster decides that, not the click."""
 
-    is_choice: it is one of a group, like a radio button
-    """
-
-    def __init__(self, view: ViewContext, run: Callable[[], None], *, is_choice: bool = False) -> None:
+    def __init__(self, run: Callable[[], None]) -> None:
         super().__init__()
-        self._view = view
-        self._is_choice = is_choice
-        self._duration, self.is_on = "", False
-        self.setCheckable(is_choice)
-        self.setAutoExclusive(is_choice)
-        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        self.is_on = False
         # A click leaves the focus where it was, so that the next Space does not repeat a fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 
-    def show_state(self, text: str, duration: str = "", *, is_on: bool = False) -> None:
-        """Set the text, the duration at the right, and whether it is on."""
-        if (text, duration, is_on) != (self.text(), self._duration, self.is_on):
-            self._duration, self.is_on = duration, is_on
-            self.setText(text)
-            self.setChecked(is_on)
-            self.setAccessibleName(f"{text}, {duration}" if duration else text)
-            self.update()
-
-    def sizeHint(self) -> QSize:
-        """Return the height of all buttons."""
-        return QSize(60, _ROW_PX - 2 * self._is_choice)
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the background, the text, and the duration at the right."""
-        painter, theme = QPainter(self), self._view.theme
-        if self.is_on and not self._is_choice:
-            fill, ink = theme.text, theme.background
-        elif self._is_choice and not self.is_on:
-            fill, ink = theme.field, theme.text if self.underMouse() else theme.text_secondary
-        else:
-            fill, ink = theme.mark if self.underMouse() else theme.dialog_button, theme.text
-        draw_background(painter, QRectF(self.rect()), fill, 6)
-        painter.setPen(ink)
-        painter.setFont(ui_font(weight=QFont.Weight.Medium))
-        room = QRectF(self.rect()).adjusted(*(0, 0, 0, 0) if self._is_choice else (12, 0, -8, 0))
-        side = Qt.AlignmentFlag.AlignHCenter if self._is_choice else Qt.AlignmentFlag.AlignLeft
-        text = painter.fontMetrics().elidedText(self.text(), Qt.TextElideMode.ElideRight, round(room.width()) + 1)
-        painter.drawText(room, side | Qt.AlignmentFlag.AlignVCenter, text)
-        if self._duration:
-            painter.setFont(ui_font())
-            painter.drawText(room, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter, self._duration)
-        draw_focus(painter, self, theme, 6)
+    def show_state(self, text: str, duration: str = "") -> None:
+        """Set the text, and for how long the fault has been on; "" if it is off."""
+        self.is_on = bool(duration)
+        self.setText(f"{text}: {duration}" if duration else text)
+        self.setAccessibleName(f"{text}, on" if duration else text)
+        show_kind(self, "on" if duration else "")
 
 
 def _on_for_text(since_ns: int | None, now_ns: int) -> str:

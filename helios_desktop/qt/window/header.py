@@ -4,14 +4,14 @@ from collections.abc import Callable
 from typing import Final
 
 from PySide6.QtCore import Signal
-from PySide6.QtGui import QFont, QResizeEvent
+from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
-from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
+from helios_desktop.core.model.formatting import age_text, clock_style, date_text, length_text, time_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
@@ -20,16 +20,23 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
-from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
-from helios_desktop.qt.style.style_sheet import BODY
 from helios_desktop.qt.style.theme import Band
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.heading import Heading, Headline
-from helios_desktop.qt.widgets.labels import Badge, ElidedLabel, show_tip, tint
+from helios_desktop.qt.widgets.labels import (
+    Badge,
+    ElidedLabel,
+    make_label,
+    show_health,
+    show_kind,
+    show_text,
+    show_tip,
+)
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
@@ -42,8 +49,6 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _MINUTE_NS: Final = 60 * NS
-_DEMO_BUTTON_PX: Final = 150
-_LEAST_TEXT_PX: Final = 100
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
@@ -70,45 +75,48 @@ class Header(QFrame):
         self._view = view
         self._problems = ProblemTracker()
         self.headline = Headline("", "", "")
+        self.summary: Headline | None = None
+        """What happened in the recording; None until that is known."""
+        self._announced: object = None
         self._level = Health.UNKNOWN
         self.heading = Heading()
-        self.cluster = FlatButton(opens=True)
+        self.cluster = ToolButton(kind="title", opens=True)
         self.alerts_elsewhere = 0
         """The number of open alerts of the clusters that are not shown. It is written beside the name."""
         self.badge = Badge()
         self.insecure = Badge()
         """Shown for as long as certificates are not verified."""
-        self.domain = ElidedLabel("")
+        self.domain = ElidedLabel("faint")
         """The domain that the names of the members leave out. It only gets the room that is left."""
-        self._demo_buttons: tuple[FlatButton, ...] = ()
-        self.time = FlatButton()
-        """Shows the time of a pause or a replay."""
-        self.live = FlatButton()
+        self._demo_buttons: tuple[ToolButton, ...] = ()
+        self.time = ToolButton()
+        """Shows the time of a pause or a replay. In the live view, it leads to the selected time."""
+        self.live = ToolButton()
         """Shows the connections; while the past is shown, the health of the live cluster."""
-        self.range = FlatButton(opens=True)
-        self.pause = FlatButton()
-        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
+        self.range = ToolButton(opens=True)
+        self.pause = ToolButton()
+        self.search = ToolButton("Search", "search")
         self.subscriptions = SubscriptionsButton(view)
-        self.turn_on = FlatButton("Turn on")
-        self.wait = FlatButton()
-        self.why = FlatButton("Why?")
-        self.reconnect = FlatButton("Reconnect now")
-        self.sign_in = FlatButton("Sign in")
+        self.turn_on = ToolButton("Turn on", kind="filled")
+        self.wait = make_label(kind="faint")
+        self.why = ToolButton("Why?", kind="filled")
+        self.reconnect = ToolButton("Reconnect now", kind="filled")
+        self.sign_in = ToolButton("Sign in", kind="filled")
         self._actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
         view.navigator.changed.connect(self.refresh)
+        view.navigator.time_selected.connect(self.refresh)
         view.incident_changed.connect(self._on_incident_changed)
 
-    def add_demo_buttons(self, other: FlatButton, main: FlatButton) -> None:
+    def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Put the buttons of the demo at the right end of the band. They keep their place, whatever they say."""
         self._demo_buttons = other, main
         for button in self._demo_buttons:
             self._lower.addWidget(button)
             button.hide()
-            button.set_font_size(BODY, QFont.Weight.Medium)
-        main.setFixedWidth(scaled(_DEMO_BUTTON_PX))
+        main.setFixedWidth(main.sizeHint().width() + PADDING)
 
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
@@ -175,16 +183,41 @@ class Header(QFrame):
         if view.is_paused and not self._is_past:  # an old verdict must not look current
             headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
         level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm
+        if view.is_whole_recording:
+            headline, level = self.summary or Headline("Reading the recording…", "", ""), Health.HEALTHY
         self._level = level = Health.UNKNOWN if self._is_disconnected else level
-        self.heading.display(headline, self._band, "" if level is Health.HEALTHY else LEVEL_SYMBOLS[level])
+        show_health(self, level)
+        is_plain = view.is_whole_recording or (level is Health.HEALTHY and health.is_partial)
+        colour = view.theme.healthy if level is Health.HEALTHY else self._band.emphasis
+        self.heading.display(
+            headline, "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level], colour
+        )
         if headline != self.headline:
             self.headline = headline
-            self.setAccessibleName(f"{headline.text} {headline.duration}")
+            self.setAccessibleName(headline.text)
             self.setAccessibleDescription(headline.sentence)
-            show_tip(self, health.text)
+            show_tip(self, "" if view.is_whole_recording else health.text)
+            self._announce(health)
         self._show_bar()
-        self._apply_colours()
         self._show_actions(health, problem)
+
+    def _announce(self, health: ClusterHealth) -> None:
+        """Announce a new state, but not the figures that change while it lasts."""
+        faults = [(finding.cause, finding.nodes) for finding in health.findings]
+        state = self.summary if self._view.is_whole_recording else (self._level, health.leader, faults)
+        if state != self._announced and self.headline.text:
+            self._announced = state
+            announce(self, f"{self.headline.text}. {self.headline.sentence}")
+
+    def _offer_selected_time(self) -> None:
+        view, at_ns = self._view, self._view.navigator.selected_ns
+        is_held = self._is_past or view.is_paused
+        is_offered = not is_held and at_ns is not None and view.live is not None and bool(view.live.recording_path)
+        self.time.setEnabled(is_offered)
+        self.time.setVisible(is_offered or (is_held and not view.is_whole_recording))
+        if is_offered:
+            what = "Show the cluster at" if self.width() >= scaled(_DATE_FROM_PX) else "Show"
+            self.time.show_parts(f"{what} {time_text(at_ns or 0, clock_style(view.times))}", "arrow")
 
     def _show_bar(self) -> None:
         view, source = self._view, self._view.source
@@ -194,12 +227,12 @@ class Header(QFrame):
         environment = environment_of(source)
         is_wide = self.width() >= scaled(_WORDS_FROM_PX)
         elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
-        self.cluster.show_parts(source.config.name, "", elsewhere)
+        self.cluster.show_parts("  ·  ".join(filter(None, (source.config.name, elsewhere))))
         warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
-        self.time.setVisible(self._is_past or view.is_paused)
+        self._offer_selected_time()
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.description is None else "")
         self.pause.setAccessibleName("Pause the view" if self._follows_present else "")
@@ -211,7 +244,9 @@ class Header(QFrame):
             has_date = self.width() >= scaled(_DATE_FROM_PX)
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
             self.pause.show_parts(self._view.wording.close if view.live is None else "Go live", "")
-            self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
+            self.badge.show_text(
+                "RECORDING" if view.is_file else "REPLAY", view.theme.on_accent, view.theme.accent_fill
+            )
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             self.time.show_parts(f"Paused at {at}" if self.width() >= scaled(_DATE_FROM_PX) else "", "pause")
@@ -219,10 +254,15 @@ class Header(QFrame):
         else:
             connections = connection_summary(source.state, source.now_ns())
             is_live = connections.level is Health.HEALTHY
-            text = connections.live_text or connections.text
-            self.live.show_parts(text, "dot" if is_live else "dot_outline", source.state.not_understood_text)
+            text = "  ·  ".join(
+                filter(None, (connections.live_text or connections.text, source.state.not_understood_text))
+            )
+            self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts(*(("Reset zoom", "") if self._is_zoomed() else ("Pause", "pause")))
         present = self._present
+        show_kind(self._bar, "past" if self._is_past else "")
+        show_kind(self.pause, "primary" if self._is_past else "")
+        show_health(self.live, present.level if present and present.level in _WRONG else Health.HEALTHY)
         if present is not None or self._is_past:
             self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")
         self.live.setVisible(bool(self.live.text()))
@@ -242,16 +282,14 @@ class Header(QFrame):
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
         self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
-        self.search.show_parts("Search" if is_wide else "", "search", shown_keys(SEARCH_KEYS) if is_wide else "")
+        self.search.show_parts("Search" if is_wide else "", "search")
 
     def _show_past_incident(self, description: IncidentDescription, environment: str, *, is_wide: bool) -> None:
         view = self._view
         live = view.live
         when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - description.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
-        self.pause.show_parts(
-            self._view.wording.close if live is None else "Go live", "", "" if live is None else "Esc"
-        )
+        self.pause.show_parts(self._view.wording.close if live is None else "Go live")
         self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
@@ -261,7 +299,7 @@ class Header(QFrame):
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG
         wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)
-        self.wait.show_parts(wait, "")
+        show_text(self.wait, wait)
         is_off = Topic.STATUS not in self.subscriptions.topics
         is_unexplained = health.level is Health.UNKNOWN and not is_lost and not is_off
         for button, is_offered in (
@@ -272,39 +310,7 @@ class Header(QFrame):
             (self.sign_in, needs_login),
             *((button, self._view.demo is not None) for button in self._demo_buttons),
         ):
-            button.setVisible(is_offered and not self._view.is_past_incident)
-
-    def _apply_colours(self) -> None:
-        theme, band = self._view.theme, self._band
-        top = theme.accent_fill if self._is_past else band.fill
-        sheet = f"Header {{ background: {band.fill.name()}; }} #bar {{ background: {top.name()}; }}"
-        if sheet != self.styleSheet():
-            self.setStyleSheet(sheet)
-        is_plain = band.fill == theme.background
-        ink = theme.text_secondary if is_plain else band.muted
-        on_button = ink if is_plain else band.text
-        self.wait.set_colours(ink, band.muted, band.emphasis)
-        bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.muted, band.emphasis)
-        tint(self.domain, bar[1])
-        present = self._present
-        for button in self._bar.findChildren(FlatButton):
-            if button is self.live and present is not None and present.level in _WRONG:
-                now = theme.band(present.level)
-                button.set_colours(now.emphasis, now.muted, theme.accent, now.fill)
-            elif button is self.pause and self._is_past:
-                button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
-            elif button is self.subscriptions and button.text():
-                button.set_colours(theme.text if is_plain else band.text, on_button, theme.accent, band.button)
-            elif button is not self.cluster:
-                button.set_colours(*bar)
-        name = theme.on_accent if self._is_past else theme.text if is_plain else band.text
-        self.cluster.set_colours(name, band.muted, theme.accent)
-        for button in (self.turn_on, self.why, self.reconnect, self.sign_in):
-            button.set_colours(theme.text if is_plain else band.text, band.muted, theme.accent, band.button)
-        if self._demo_buttons:
-            other, main = self._demo_buttons
-            other.set_colours(theme.text if is_plain else band.text, band.muted, theme.accent, band.button)
-            main.set_colours(theme.background, theme.text_tertiary, theme.accent, theme.text)
+            button.setVisible(is_offered and not (self._view.is_past_incident or self._view.is_whole_recording))
 
     @property
     def _band(self) -> Band:
@@ -319,15 +325,14 @@ class Header(QFrame):
     def _build(self) -> None:
         self._bar, self._below = QWidget(), QWidget()
         self._bar.setObjectName("bar")
-        self._lower = hbox(self.heading, margins=(MARGIN, 0, MARGIN, 10), grows=self.heading)
+        self._lower = hbox(self.heading, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
         self._below.setLayout(self._lower)
         self.setLayout(vbox(self._bar, self._below))
         self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
         row = self._row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
-        self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
         for button in (self.cluster, self.live):
-            button.allow_shrinking(_LEAST_TEXT_PX)
+            button.allow_shrinking()
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
         row.addWidget(self.insecure)
@@ -337,16 +342,14 @@ class Header(QFrame):
         row.setSpacing(PADDING)
         for control in (self.live, self.range, self.pause, self.search, self.subscriptions):
             row.addWidget(control)
-        for button in self._actions:
-            self._lower.addWidget(button)
-            button.hide()
-            button.set_font_size(BODY, QFont.Weight.Medium)
-        for text in (self.wait, self.time):
-            text.setEnabled(False)
+        for action in self._actions:
+            self._lower.addWidget(action)
+            action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
         navigator = self._view.navigator
         self.pause.clicked.connect(lambda: navigator.pause() if self._follows_present else navigator.go_live())
+        self.time.clicked.connect(lambda: navigator.seek(navigator.selected_ns or 0))
         self.why.clicked.connect(self.why_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)

@@ -1,7 +1,6 @@
-"""What happened and when. For an incident that is over, it takes the place of the headline and the tiles."""
+"""What happened and when. For an incident that is over, it takes the place of the headline and the cards."""
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.health import Health
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.heading import Heading, Headline
@@ -26,7 +25,7 @@ class IncidentTitle(Heading):
             headline = Headline(view.names.shorten(description.title), description.duration, description.period)
             symbol, is_minor = incident_symbol(description.incident), description.incident.severity < Severity.WARNING
             colour = theme.text_secondary if is_minor else lasting_colour(symbol, theme)
-            self.display(headline, theme.band(Health.HEALTHY), symbol, colour)
+            self.display(headline, symbol, colour)
             self.setAccessibleName(f"{headline.text} {headline.duration}".strip())
             show_tip(self, description.title)
         self.setVisible(view.is_past_incident)

@@ -4,34 +4,28 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
-from PySide6.QtWidgets import QMainWindow, QScrollArea, QWidget
+from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.style.measures import Measures
+from helios_desktop.qt.graphs.placed_graph import GAP_PX, MIN_GRAPH_PX, TITLE_PX
+from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
 MINIMUM: Final = (640, 480)
-MIN_GRAPH: Final = 90
-MAX_GRAPH: Final = 150
+FIRST_GRAPH: Final = 180
+"""The height of the first plot, usually the latency, unless that leaves the timeline fewer than `GOOD_ROWS`."""
 MIN_ROWS: Final = 3
-ROWS_WITH_ADDED_GRAPH: Final = 2
-"""A third graph gets one more row, so that it fits on a screen of 768 pixels, below a title bar."""
-WANTED_ROWS: Final = 8
-MORE_ROWS: Final = 10
+GOOD_ROWS: Final = 5
+WANTED_ROWS: Final = 10
 INCIDENT_ROWS: Final = 6
-_GOOD_GRAPH: Final = 110
-"""The lists get `MORE_ROWS` before the graphs grow beyond this height."""
-AXIS: Final = 34
+AXIS: Final = 28
 """The time axis, and the space between lanes and graphs."""
-_GAP: Final = 16
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.343
 _MAX_GRAPH_LIST_PX: Final = 560
 _VERSION: Final = 4
-_LINE_PX: Final = 10
-"""Widgets whose tops differ by less are in one line."""
 
 
 def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
@@ -56,36 +50,30 @@ class Heights(NamedTuple):
 
 def graphs_px(graphs: int, graph: int) -> int:
     """Return the height that graphs take below the lanes, with their time axis."""
-    return AXIS + graphs * (graph + _GAP)
+    return AXIS + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
 def fit_graphs(room: int, wanted: int) -> Heights:
     """Fill the height below the lanes with as many of the wanted graphs as fit."""
-    graphs = max(0, min(wanted, (room - AXIS) // (MIN_GRAPH + _GAP)))
-    return Heights(graphs, (room - AXIS) // graphs - _GAP if graphs else 0)
+    graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, MIN_GRAPH_PX) <= room), 0)
+    return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
 def share_height(room: int, graphs: int, measures: Measures, *, is_incident: bool = False) -> Heights:
     """Share the height below the lanes until the user does. Graphs are left out so that the timeline keeps some rows.
 
-    is_incident: the graphs explain an incident. They get all but six rows, and only two of them can take more
+    is_incident: the graphs explain an incident, and get all but `INCIDENT_ROWS`
     """
-    header = measures.row + 6
-    free = room - AXIS - header
-    while graphs and free - graphs * (MIN_GRAPH + _GAP) < _least_rows(graphs, is_incident=is_incident) * measures.row:
-        graphs -= 1
+    room -= measures.row + 6  # the chips
+    graphs = fit_graphs(room - MIN_ROWS * measures.row, graphs).graphs
     if not graphs:
         return Heights(0, 0)
-    wanted = (INCIDENT_ROWS, INCIDENT_ROWS) if is_incident else (WANTED_ROWS, MORE_ROWS)
-    graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in wanted)
-    graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
-    return Heights(graphs, min(max(graph, MIN_GRAPH), 2 * MAX_GRAPH if is_incident else MAX_GRAPH))
-
-
-def _least_rows(graphs: int, *, is_incident: bool) -> int:
-    if is_incident and graphs > 2:
-        return INCIDENT_ROWS
-    return ROWS_WITH_ADDED_GRAPH if graphs == 3 else MIN_ROWS
+    most, wanted = (
+        (room - rows * measures.row - graphs_px(graphs, 0)) // graphs
+        for rows in (GOOD_ROWS, INCIDENT_ROWS if is_incident else WANTED_ROWS)
+    )
+    good = MIN_GRAPH_PX + (0 if is_incident else (FIRST_GRAPH - MIN_GRAPH_PX) // graphs)
+    return Heights(graphs, max(MIN_GRAPH_PX, min(most, good), wanted))
 
 
 def graph_list_width(width: int) -> int:
@@ -107,17 +95,6 @@ def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
         window.restoreGeometry(geometry)
 
 
-def scroll_area(content: QWidget) -> QScrollArea:
-    """Return a transparent area that scrolls `content` vertically, and is no tab stop."""
-    content.setProperty("kind", "ground")
-    area = QScrollArea()
-    area.setWidgetResizable(True)
-    area.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-    area.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-    area.setWidget(content)
-    return area
-
-
 def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
     """Return the widgets that Tab visits: part by part, and within a part line by line.
 
@@ -136,7 +113,7 @@ def _by_line(part: QWidget) -> list[QWidget]:
     lines: list[tuple[int, int, QWidget]] = []
     top = 0
     for at, stop in places:
-        if not lines or at.y() > top + _LINE_PX:
+        if not lines or at.y() > top + stop.fontMetrics().height() / 2:
             top = at.y()
         lines.append((top, at.x(), stop))
     return [stop for _top, _x, stop in sorted(lines, key=lambda placed: placed[:2])]

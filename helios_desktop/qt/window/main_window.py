@@ -123,7 +123,7 @@ class MainWindow(QMainWindow):
             self,
             self._tasks,
             self.view,
-            self.panels.history_bar,
+            self.panels.charts,
             selected=lambda: None if self.panels.side.is_open("why") else self.panels.inspector.row,
             show_error=self.show_error,
             saved=self._start_controller.add_recording,
@@ -228,7 +228,7 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
-        if not (self.panels.history_bar.hasFocus() or self.panels.timeline.rows.hasFocus()):
+        if not (self.panels.charts.hasFocus() or self.panels.timeline.rows.hasFocus()):
             self._central.setFocus()
         self.settings_controller.show_mistakes()
 
@@ -258,7 +258,6 @@ class MainWindow(QMainWindow):
     def _history_changed(self) -> None:
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
-        self.panels.history_bar.reload()
         self._show_title()
         self._moved(has_jumped=True)
 
@@ -303,8 +302,7 @@ class MainWindow(QMainWindow):
     def parts(self) -> tuple[QWidget, ...]:
         """Everything in the window, in reading order."""
         panels = self.panels
-        above = (panels.header, panels.banner, self.start_page, self.all_clusters)
-        return (*above, *panels.in_order)
+        return (panels.header, self.start_page, self.all_clusters, *panels.in_order, panels.banner)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
         """Accept a recording, or logs."""
@@ -354,9 +352,9 @@ class MainWindow(QMainWindow):
         column = QVBoxLayout(central)
         column.setContentsMargins(0, 0, 0, 0)
         column.setSpacing(0)
-        for above in (self.panels.header, self.panels.banner):
-            column.addWidget(above)
+        column.addWidget(self.panels.header)
         column.addWidget(self.pages, 1)
+        column.addWidget(self.panels.banner)
         self.setCentralWidget(central)
         self.setMinimumSize(*MINIMUM)
 
@@ -438,7 +436,7 @@ class MainWindow(QMainWindow):
                 self.view.times,
             ),
             lambda: note_entries(
-                self.panels.history_bar.notes, self.playback_controller.go_to_note, self.appearance.times
+                self.panels.timeline.page.notes, self.playback_controller.go_to_note, self.appearance.times
             ),
             self.panels.graph_actions.palette_entries,
             self.panels.demo.palette_entries,

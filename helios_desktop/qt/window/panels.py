@@ -21,23 +21,21 @@ from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
-from helios_desktop.qt.playback.history_bar import HistoryBar
+from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
-from helios_desktop.qt.window.node_tiles import NodeTiles
+from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_desktop.qt.wording.connection_text import connection_summary
 
-_HANDLE_PX: Final = 5
-"""A line of one pixel, and its borders from the style sheet."""
 _MIN_PANE_PX: Final = 90
 _SPLIT: Final = "splitter"
 """The group of settings with the graphs' share of the splitter, by its orientation."""
@@ -50,7 +48,7 @@ def _splitter() -> QSplitter:
 
 
 class Panels(QWidget):
-    """The window places `header` and `banner` above this page. `selected` is the number of the selected event."""
+    """The window places `header` above this page, and `banner` below it. `selected` is the selected event."""
 
     why_requested = Signal()
     """The user asked why the cluster is as it is, or for the panel of the past incident."""
@@ -62,21 +60,21 @@ class Panels(QWidget):
         self.selected: int | None = None
         self.header = Header(view, lambda: self.side.is_open("why"), lambda: self.charts.range.selected is not None)
         self.banner = Banner(view)
-        self.nodes = NodeTiles(view)
+        self.nodes = NodeCards(view)
         self.title = IncidentTitle(view)
         self.why = IncidentDetails(view, tasks)
         self.node = NodeDetails(view, tasks)
-        self.charts = GraphsPanel(view, settings)
+        self.charts = GraphsPanel(view, settings, tasks)
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(
             view, tasks, lambda: self.charts.visible_ns() if self.charts.range.has_chosen_length else None
         )
-        self.history_bar = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents)
+        self._peak = Peak()
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
         self.demo = DemoPanel(view, tasks)
-        self.faults = FlatButton("Other faults…")
+        self.faults = ToolButton("Other faults…", kind="filled")
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view, settings, self._main)
@@ -105,8 +103,19 @@ class Panels(QWidget):
         pacer.add(self.demo.leader, self.demo.refresh_leader)
         for panel in (self.nodes, self.charts, self.timeline, self.side):
             pacer.add(panel, panel.refresh)
-        # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
-        pacer.add(self, self.history_bar.refresh)
+
+    def _summarize(self) -> None:
+        """Give the header what happened in a recording. A zoom or a filter does not change it."""
+        charts, replay, totals = self.charts, self._view.replay, self.timeline.totals
+        if replay is None or not self._view.is_file:
+            return
+        latency = next((graph for graph in charts.graphs if graph.definition.key == charts.selection.latency), None)
+        if latency and not charts.is_loading and charts.range.is_whole:
+            self._peak = peak_of(latency)
+        length_ns = replay.last_ns - replay.first_ns
+        summary = None if totals is None else summarize(totals, self.timeline.incidents(), self._peak, length_ns)
+        self.header.summary = summary and summary._replace(text=self._view.names.shorten(summary.text))
+        self.header.refresh()
 
     def choose(self, number: int) -> None:
         """Select this event everywhere."""
@@ -127,7 +136,7 @@ class Panels(QWidget):
             view.navigator.open_incident(row.incident)
             return
         self.selected = row.event
-        self.charts.pin(row.at_ns)
+        view.navigator.select_time(row.at_ns)
         self.inspector.show_event(row.event, row)
         self.side.open("inspector")
         if (
@@ -148,7 +157,7 @@ class Panels(QWidget):
 
         at_ns, text = time_ns(sample), f"{graph.title}, {line.name}: {graph.value_text(sample[1])}"
         self.selected = None
-        self.charts.pin(at_ns)
+        self._view.navigator.select_time(at_ns)
         row = Row(key=f"{text} {at_ns}", at_ns=at_ns, kind=RowKind.PERIODIC, type="sample", subject=text)
         self.inspector.show_sample(row, line.key, select)
         self.side.open("inspector")
@@ -191,12 +200,10 @@ class Panels(QWidget):
         """Close the files from which events are read."""
         self.timeline.close_files()
         self.charts.close_files()
-        self.history_bar.close_files()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
         super().resizeEvent(event)
-        self.nodes.place()
         self._share_height()
 
     @property
@@ -204,7 +211,7 @@ class Panels(QWidget):
         """The parts of the page in reading order."""
         lists = (self.timeline, self.warnings, self.graph_list)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
-        return (self.nodes, *middle, self.history_bar, self.side)
+        return (self.nodes, *middle, self.side)
 
     def _arrange(self, *, is_wide: bool) -> None:
         """Put the timeline beside the graphs, or below them."""
@@ -239,14 +246,17 @@ class Panels(QWidget):
         self._place_graph_list(width)
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         is_chosen = 0 < share < 1 and self._view.has_graphs
-        lanes, wanted, height = self.charts.lanes_px, self.charts.wanted_graphs, self.splitter.height() - _HANDLE_PX
+        lanes, wanted = self.charts.lanes_px, len(self.charts.shown.wanted)
+        height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
         if is_wide:
             graphs = fit_graphs(height - lanes, wanted)
             right = round(self.splitter.width() * (share if is_chosen else 2 / 3))
             self.splitter.setSizes([self.splitter.width() - right, right])
         else:
-            graphs = share_height(height - lanes, wanted, measures, is_incident=self.charts.focus is not None)
-            top = max(round(share * height), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
+            # A notice takes its room from the last rows of the timeline, so that it moves nothing.
+            whole = height + (self.banner.height() if self.banner.isVisible() else 0)
+            graphs = share_height(whole - lanes, wanted, measures, is_incident=self.charts.focus is not None)
+            top = max(round(share * whole), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
             graphs = fit_graphs(top - lanes, wanted) if is_chosen else graphs
             self.splitter.setSizes([top, height - top])
         self.charts.set_heights(*graphs)
@@ -279,11 +289,13 @@ class Panels(QWidget):
 
     def _deselect(self) -> None:
         self.selected = None
-        self.charts.unpin()
+        if not self._view.is_replay:  # there, the cards would jump to another time
+            self._view.navigator.select_time(None)
         self.inspector.show_event(None)
 
     def _clear_selection(self) -> None:
         self._deselect()
+        self._peak, self.header.summary = Peak(), None
         self.timeline.header.clear()
         self.timeline.show_range(None)
         if self.side.is_open("inspector"):
@@ -301,11 +313,11 @@ class Panels(QWidget):
             self.side.add(key, page)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
         column = self._column
-        column.setContentsMargins(0, 10, 0, 0)
+        column.setContentsMargins(0, 6, 0, 0)
         column.setSpacing(0)
         column.addWidget(self.title)
         column.addWidget(self.nodes)
-        column.addSpacing(14)
+        column.addSpacing(4)
         graphs = QVBoxLayout(self._graphs_pane)
         graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
         graphs.setSpacing(0)
@@ -323,7 +335,6 @@ class Panels(QWidget):
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
         column.addWidget(self.splitter, 1)
-        column.addWidget(self.history_bar)
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
         row.addWidget(self.side.splitter)
@@ -340,7 +351,6 @@ class Panels(QWidget):
         view.source_changed.connect(self._show_source)
         view.navigator.incident_opened.connect(self._deselect)  # the replay of the incident would select it again
         view.navigator.event_reached.connect(self.choose)
-        self.nodes.height_changed.connect(self._share_height)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)
@@ -353,10 +363,12 @@ class Panels(QWidget):
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self.timeline.show_range)
         self.charts.pinned.connect(self.timeline.scroll_to)
-        self.charts.sample_opened.connect(self._open_sample)
+        self.charts.labels.sample_opened.connect(self._open_sample)
         self.timeline.pinned_ns = lambda: self.charts.visible_time(self.charts.pinned_ns)
         self.charts.reset.connect(self.timeline.follow_present)
-        self.history_bar.notes_read.connect(lambda: self.charts.show_notes(self.history_bar.notes))
+        self.timeline.page_changed.connect(lambda: self.charts.show_notes(self.timeline.page.notes))
+        self.timeline.page_changed.connect(self._summarize)
+        self.charts.updated.connect(self._summarize)
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)
         self.timeline.row_opened.connect(self._open_row)

@@ -10,8 +10,8 @@ from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import make_note, show_text, tint
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
+from helios_desktop.qt.widgets.labels import make_note, show_text
 from helios_desktop.qt.window.demo_panel import DemoPanel
 
 Page = DetailsPage | DemoPanel
@@ -39,7 +39,7 @@ class SidePanel(QFrame):
         self._settings = settings
         self._pages: dict[str, Page] = {}
         self.title = make_note(kind="")
-        self.close_ = FlatButton("", "close")
+        self.close_ = ToolButton("", "close")
         self._stack = QStackedWidget()
         self.splitter = QSplitter(handleWidth=1, childrenCollapsible=False)
         self._build()
@@ -85,9 +85,6 @@ class SidePanel(QFrame):
             show_text(self.title, page.title)
             weight = QFont.Weight.Normal if self.is_open("why") else QFont.Weight.DemiBold  # a whole sentence
             self.title.setFont(ui_font(measures_for(self.window().width()).title, weight))
-            theme = self._view.theme
-            tint(self.title, theme.text)
-            self.close_.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def fit_to_window(self, width: int) -> None:
         """Apply the width that the user selected, as far as there is room."""

@@ -3,14 +3,13 @@
 import time
 from functools import partial
 from pathlib import Path
-from typing import Final, Literal
+from typing import Literal
 
 from PySide6.QtCore import QPoint, QSettings, Qt, Signal
 from PySide6.QtGui import QKeySequence, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.histories import find_history, list_histories, parse_key
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import Tasks
@@ -23,22 +22,17 @@ from helios_desktop.qt.clusters.saved_clusters import (
     read_recording,
     recent_recordings,
 )
-from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
+from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
+from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
+from helios_desktop.qt.widgets.buttons import PADDING, RowButton, ToolButton
 from helios_desktop.qt.widgets.heading import Heading, Headline
 from helios_desktop.qt.widgets.labels import Symbol, Text, make_label, make_note, show_font, show_text
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
 )
-from helios_desktop.qt.window.layout import scroll_area
-
-_TOP_PX: Final = 10
-"""Between the headline's area and what is below it, as on the page of a cluster."""
-_BUTTON_PX: Final = 30
 
 
 class StartPage(QWidget):
@@ -72,12 +66,12 @@ class StartPage(QWidget):
         self._journals = journals
         self._listed: tuple[object, ...] = ()
         self._demo_signs: set[str] = set()
-        self.settings = FlatButton("Settings", "settings")
-        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
-        self.connect_all = FlatButton("Connect to all")
+        self.settings = ToolButton("Settings", "settings")
+        self.search = ToolButton("Search", "search")
+        self.connect_all = ToolButton("Connect to all", kind="filled")
         self.heading = Heading()
-        self.undo = FlatButton()
-        self.back = FlatButton()
+        self.undo = ToolButton(kind="filled")
+        self.back = ToolButton(kind="filled")
         """Leads back to the cluster or recording that is open behind this page."""
         self.demo = StartChoice(
             view,
@@ -99,14 +93,14 @@ class StartPage(QWidget):
             "Replay a .helios file that someone sent you. Or drop it on this window.",
             "A .helios file. Or drop it on this window.",
         )
-        self.example = FlatButton("Open an example", "play", "A recording of a real etcd whose disk becomes slow")
+        self.example = ToolButton("Open an example: a real etcd whose disk becomes slow", "play")
         self.problem = make_note(kind="problem")
         self.saved_clusters: list[SavedClusterRow] = []
         self.recordings: list[RecordingRow] = []
         self._content = QWidget()
         self._scroll = scroll_area(self._content)
         self._files_head = QWidget()
-        self._open = FlatButton("Open…", "document")
+        self._open = ToolButton("Open…", "document")
         self._build()
         self.show_saved_clusters(())
 
@@ -164,22 +158,11 @@ class StartPage(QWidget):
         if self.isVisible():
             self._tasks.start(self._read_last_states())
 
-    def refresh(self) -> None:
-        """Apply the current theme."""
-        theme = self._view.theme
-        for button in (self.settings, self.search):
-            button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in self._headline_buttons:
-            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.surface)
-        self.example.set_colours(theme.text, theme.text_secondary, theme.accent)
-        self._open.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-        self._show_parts()
-
     def showEvent(self, event: QShowEvent) -> None:
         """Read the histories again: a cluster may just have been closed."""
         super().showEvent(event)
         source = self._view.source
-        self.back.show_parts("" if source is None else f"Back to {source.config.name}", "", "Esc")
+        self.back.show_parts("" if source is None else f"Back to {source.config.name}")
         self._show_parts()
         self._tasks.start(self._read_last_states())
         self._tasks.start(self._read_recordings())
@@ -230,7 +213,7 @@ class StartPage(QWidget):
         return self.demo, self.connect_, self.recording
 
     @property
-    def _headline_buttons(self) -> tuple[FlatButton, ...]:
+    def _headline_buttons(self) -> tuple[ToolButton, ...]:
         """The buttons beside the headline."""
         return self.undo, self.connect_all, self.back
 
@@ -267,7 +250,7 @@ class StartPage(QWidget):
         self._name.setFixedHeight(measures.top_bar)
         self._top.setFixedHeight(measures.header)
         title, sentence = self.headline
-        self.heading.display(Headline(title, "", sentence), self._view.theme.band(Health.HEALTHY))
+        self.heading.display(Headline(title, "", sentence))
         for part in (self.back, self.undo, self.problem):
             part.setVisible(bool(part.text()))
         for choice in self._choices:
@@ -285,19 +268,18 @@ class StartPage(QWidget):
         choices = hbox(*self._choices, margins=(MARGIN - OUTDENT, 0, MARGIN - OUTDENT, 0))
         example = hbox(self.example, None, margins=(MARGIN - PADDING, 0, MARGIN, 0))
         self._body = vbox(vbox(choices, example, gap=MARGIN), self._scroll, None, grows=self._scroll)
-        self.setLayout(vbox(self._top, self.problem, self._body, gap=_TOP_PX, margins=(0, 0, 0, 8), grows=self._body))
+        self.setLayout(vbox(self._top, self.problem, self._body, gap=GAP, margins=(0, 0, 0, 8), grows=self._body))
         for button in (*self._headline_buttons, self.example):
-            button.set_font_size(13, MEDIUM)
-            button.allow_shrinking(_BUTTON_PX)
+            button.allow_shrinking()
         head = make_label("Recent clusters and recordings", kind="heading")
         self._files_head.setLayout(hbox(head, None, self._open, margins=(OUTDENT, 20, PADDING, 0)))
         self._rows, self._files = vbox(gap=2), vbox()
         self._content.setLayout(vbox(self._rows, self._files_head, self._files, None, margins=(PADDING, 0, PADDING, 0)))
         self._connect_signals()
-        self.refresh()
+        self._show_parts()
 
     def _connect_signals(self) -> None:
-        self._view.appearance_changed.connect(self.refresh)
+        self._view.appearance_changed.connect(self._show_parts)
         self.demo.clicked.connect(self.demo_requested)
         self.connect_.clicked.connect(self.connect_requested)
         for button in (self.recording, self._open):
@@ -319,12 +301,12 @@ class StartChoice(RowButton):
         self, view: ViewContext, name: tuple[str, str, str], about: str, short: str, *, is_primary: bool = False
     ) -> None:
         super().__init__()
-        self._view, self._name, self._is_primary = view, name, is_primary
+        self._view, self._name = view, name
         self._about, self._short = about, short
-        self._symbol, self._title, self._description = Symbol(), Text(SEMIBOLD), make_label(kind="dim")
+        self._symbol, self._title, self._description = Symbol(), Text("", SEMIBOLD), make_label(kind="dim")
         self._description.setWordWrap(True)
         self._description.setAlignment(Qt.AlignmentFlag.AlignTop)
-        self._button = FlatButton(name[2])
+        self._button = ToolButton(name[2], kind="primary" if is_primary else "filled")
         self._button.clicked.connect(self.click)
         below = vbox(self._description, self._button, gap=14, margins=(scaled(MARGIN), 0, 0, 0))
         self.setLayout(vbox(hbox(self._symbol, self._title), below, gap=8, margins=(OUTDENT, 14, OUTDENT, 14)))
@@ -336,11 +318,9 @@ class StartChoice(RowButton):
         theme, measures = self._view.theme, measures_for(self.window().width())
         symbol, title, _verb = self._name
         self._symbol.display(symbol, theme.text_secondary)
-        self._title.display(title, theme.text, measures.title)
+        self._title.display(title, measures.title)
         self._title.setFixedHeight(self._title.sizeHint().height())
         show_font(self._description, measures.body)
         show_text(self._description, self._short if is_small else self._about)
-        fill, ink = (theme.text, theme.background) if self._is_primary else (theme.dialog_button, theme.text)
-        self._button.set_colours(ink, theme.text_tertiary, theme.accent, fill)
-        self._button.set_font_size(measures.body, MEDIUM)
+        show_font(self._button, measures.body, MEDIUM)
         self._button.setHidden(is_small)

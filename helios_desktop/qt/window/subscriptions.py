@@ -3,9 +3,9 @@
 from functools import partial
 from typing import Any, Final
 
-from PySide6.QtCore import QPoint, QPointF, QRectF, QSize, Qt, QTimer
-from PySide6.QtGui import QHideEvent, QKeyEvent, QPainter, QPaintEvent, QShowEvent
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QVBoxLayout, QWidget
+from PySide6.QtCore import QPoint, QSize, Qt, QTimer
+from PySide6.QtGui import QHideEvent, QKeyEvent, QShowEvent
+from PySide6.QtWidgets import QFrame
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
@@ -18,23 +18,20 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
 from helios_desktop.qt.style.measures import scaled
-from helios_desktop.qt.style.style_sheet import BODY, SMALL
+from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.fields import Switch
-from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
-from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, draw_text, draw_text_before
+from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_kind, show_text
+from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD
 from helios_desktop.qt.wording.connection_text import active_observers
 
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
 _RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
-_WIDTH_PX: Final = 408
 _WORDS_FROM_PX: Final = 1_000
 """In a narrower window, the button is only a symbol."""
-_ROW_PX: Final = 44
-_PAD_PX: Final = 16
-_TEXT_AT: Final = 44
 _UPDATE_MS: Final = 1_000
 _DAY_NS: Final = 86_400 * NS
 
@@ -42,11 +39,15 @@ _DAY_NS: Final = 86_400 * NS
 class TopicSwitch(Switch):
     """A row with a switch, the name and contents of its topic, and `traffic`: whether its messages arrive."""
 
-    def __init__(self, view: ViewContext, topic: Topic) -> None:
+    def __init__(self, topic: Topic) -> None:
         super().__init__()
-        self._view = view
         self._subscription = SUBSCRIPTIONS[topic]
-        self.traffic = ""
+        self.traffic, self._traffic = "", make_label()
+        name = make_label(self._subscription.name, font=ui_font(BODY, MEDIUM))
+        contents = make_label(self._subscription.contents, kind="faint", font=ui_font(SMALL))
+        margins = super().sizeHint().width() + PAD, 6, 0, 6
+        self._row = hbox(vbox(name, contents), None, self._traffic, gap=PAD, margins=margins)
+        self.setLayout(self._row)
         self.setAccessibleName(self._subscription.name)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
 
@@ -55,20 +56,12 @@ class TopicSwitch(Switch):
         if traffic != self.traffic:
             self.traffic = traffic
             self.setAccessibleDescription(f"{self._subscription.contents}: {traffic}")
-            self.update()
+            show_text(self._traffic, traffic)
+            show_kind(self._traffic, "" if traffic[:1].isdigit() else "faint")
 
     def sizeHint(self) -> QSize:
         """Return the size of the whole row."""
-        return QSize(_WIDTH_PX - 2 * _PAD_PX, _ROW_PX)
-
-    def paintEvent(self, event: QPaintEvent) -> None:
-        """Draw the switch and its texts."""
-        super().paintEvent(event)
-        painter, theme = QPainter(self), self._view.theme
-        draw_text(painter, QPointF(_TEXT_AT, 14), self._subscription.name, theme.text, BODY, MEDIUM)
-        draw_text(painter, QPointF(_TEXT_AT, 31), self._subscription.contents, theme.text_tertiary, SMALL)
-        ink = theme.text if self.traffic[:1].isdigit() else theme.text_tertiary
-        draw_text_before(painter, QPointF(self.width(), _ROW_PX / 2), self.traffic, ink)
+        return self._row.sizeHint()
 
 
 class SubscriptionsPopover(QFrame):
@@ -79,26 +72,24 @@ class SubscriptionsPopover(QFrame):
         self._view = view
         self._button = button
         self.heading = make_label("", font=ui_font(weight=SEMIBOLD))
-        self.all = FlatButton("All")
-        self.none = FlatButton("None")
-        self.switches = {topic: TopicSwitch(view, topic) for topic in SUBSCRIPTIONS}
-        self.note = make_note(kind="")
+        self.all = ToolButton("All", kind="filled")
+        self.none = ToolButton("None", kind="filled")
+        self.switches = {topic: TopicSwitch(topic) for topic in SUBSCRIPTIONS}
+        self.note = make_note()
         self._timer = QTimer(self, interval=_UPDATE_MS)
         self._build()
 
     def refresh(self) -> None:
         """Show the subscriptions as they are now, also while the view is paused."""
-        monitor, theme = self._button.monitor, self._view.theme
+        monitor = self._button.monitor
         if monitor is None:
             self.hide()
             return
         state, can_change = monitor.state, not monitor.is_relayed
         show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
         show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
-        tint(self.note, theme.text_secondary)
         for button in (self.all, self.none):
             button.setVisible(can_change)
-            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         for topic, switch in self.switches.items():
             is_on = topic in self._button.topics
             switch.setEnabled(can_change)
@@ -113,7 +104,8 @@ class SubscriptionsPopover(QFrame):
         """Show the popover below the button, with the same right edge."""
         button = self._button
         self.refresh()
-        self.resize(_WIDTH_PX, self.heightForWidth(_WIDTH_PX))
+        width = self.sizeHint().width() + self.fontMetrics().horizontalAdvance("since 00:00")  # the texts change
+        self.resize(width, self.heightForWidth(width))
         corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
         self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
 
@@ -125,28 +117,19 @@ class SubscriptionsPopover(QFrame):
         """Update the rates while it is open."""
         super().showEvent(event)
         self._timer.start()
-        self._button.set_end_symbol("chevron_up")
 
     def hideEvent(self, event: QHideEvent) -> None:
         """Stop updating."""
         super().hideEvent(event)
         self._timer.stop()
-        self._button.set_end_symbol("chevron_down")
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses the control with the focus, as in the window."""
         focused = self.focusWidget()
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, FlatButton | Switch):
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, ToolButton | Switch):
             focused.click()
         else:
             super().keyPressEvent(event)
-
-    def paintEvent(self, event: QPaintEvent) -> None:
-        """Draw the lines above and below the switches."""
-        super().paintEvent(event)
-        painter, rows = QPainter(self), list(self.switches.values())
-        for y in (rows[0].y() - 7, rows[-1].geometry().bottom() + 7):
-            painter.fillRect(QRectF(1, y, self.width() - 2, 1), self._view.theme.hairline)
 
     def _subscribe(self, topics: frozenset[Topic], is_on: bool) -> None:
         self._view.subscribe(topics, is_on=is_on)
@@ -156,42 +139,25 @@ class SubscriptionsPopover(QFrame):
     def _build(self) -> None:
         self.setProperty("kind", "popup")
         self.setAccessibleName("Subscriptions")
-        self.setFixedWidth(_WIDTH_PX)
         # Otherwise the click on the button that closes it would open it again.
         self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
         self._timer.timeout.connect(self.refresh)
-        head = QWidget()
-        head.setFixedHeight(48)
-        row = QHBoxLayout(head)
-        row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(6)
-        row.addWidget(self.heading, 1)
         for button, is_on in ((self.all, True), (self.none, False)):
-            button.set_font_size(BODY, MEDIUM)
             button.setAccessibleName(f"Turn all subscriptions {'on' if is_on else 'off'}")
             button.clicked.connect(lambda _is_checked, is_on=is_on: self._subscribe(ALL_TOPICS, is_on))
-            row.addWidget(button)
-        column = QVBoxLayout(self)
-        column.setContentsMargins(_PAD_PX - 1, 0, _PAD_PX - 1, 12)
-        column.setSpacing(0)
-        column.addWidget(head)
-        column.addSpacing(7)
         for topic, switch in self.switches.items():
             switch.clicked.connect(lambda is_on, topic=topic: self._subscribe(frozenset({topic}), is_on))
-            column.addWidget(switch)
-        column.addSpacing(19)
-        column.addWidget(self.note)
+        head, rows = hbox(self.heading, None, self.all, self.none), vbox(*self.switches.values())
+        self.setLayout(vbox(head, make_rule(), rows, make_rule(), self.note, gap=GAP, margins=(PAD, GAP, PAD, PAD)))
 
 
-class SubscriptionsButton(FlatButton):
+class SubscriptionsButton(ToolButton):
     """Shows how many topics are on. It is hidden in a replay, and for a source without topics."""
 
     def __init__(self, view: ViewContext) -> None:
-        super().__init__("Subscriptions", opens=True)
+        super().__init__("Subscriptions", kind="filled", opens=True)
         self._view = view
         self._popover: SubscriptionsPopover | None = None
-        self.set_font_size(BODY, MEDIUM)
-        self.setFixedHeight(scaled(26))
         self.clicked.connect(self.open)
         view.subscriptions_requested.connect(self.open)
 
@@ -222,9 +188,8 @@ class SubscriptionsButton(FlatButton):
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
         is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
-        self.set_end_symbol("chevron_down" if is_wide else "")
         narrow = ("" if self.topics == ALL_TOPICS else count, "switch")
-        self.show_parts(*(("Subscriptions", "", count) if is_wide else narrow))
+        self.show_parts(*((f"Subscriptions  {count}", "") if is_wide else narrow))
         self.setAccessibleName(f"Subscriptions, {count}")
 
     def open(self) -> None:

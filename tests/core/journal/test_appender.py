@@ -23,7 +23,6 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
 from helios_desktop.core.model.formatting import amount_text
-from helios_desktop.core.recordings.overview import Missing, OverviewReader
 from tests.core.journal.recording import a_run, faulty, read, recording, sqlite_error
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 from tests.support.journal_checks import check_whole
@@ -214,11 +213,6 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path, no_idle_
         (gap.reason, last_ns),
         (BETWEEN_RUNS, START_NS + 60 * NS + 3 * APART_NS),
     ]
-    with closing(OverviewReader(path)) as overview_reader:
-        assert [blind.why for blind in overview_reader.read().missing_periods] == [
-            Missing.NOT_RECORDED,
-            Missing.NOT_RUNNING,
-        ]
 
 
 async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path) -> None:

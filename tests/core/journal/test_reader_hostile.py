@@ -17,7 +17,6 @@ from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.overview import OverviewReader
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.system import threads
@@ -86,17 +85,6 @@ async def test_journal_with_an_altered_schema_is_set_aside_for_a_new_one(recordi
     await appender.close()
     assert aside is not None
     assert aside.exists()
-
-
-def test_overview_of_a_recording_over_centuries_has_a_bounded_size(recording: Path) -> None:
-    with closing(sqlite3.connect(recording)) as connection, connection:
-        connection.execute("UPDATE chunk SET first_ns = -9000000000000000000 WHERE first_seq = 1")
-        connection.execute("UPDATE chunk SET last_ns = 9000000000000000000 WHERE first_seq > 1")
-        connection.execute("UPDATE chunk SET end_event = end_event + 2000000 WHERE first_seq > 1")
-    with closing(OverviewReader(recording)) as overview_reader:
-        density = overview_reader.read().density
-    assert len(density.counts) <= 1_000_000
-    assert density.counts.sum() > 1_000_000
 
 
 def test_recording_with_statistics_of_sqlite_is_read(recording: Path) -> None:

@@ -27,7 +27,6 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.overview import OverviewReader
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
@@ -164,11 +163,7 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)
-    overview_reader = await asyncio.to_thread(OverviewReader, appender.path)
-    survey = overview_reader.read()
-    overview_reader.close()
     saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), Creator("test", 0))
     assert saved.gaps == ()
-    assert survey.last_ns == START_NS + 20 * NS + by_ns
-    assert survey.missing_periods == ()
+    assert saved.last_ns == START_NS + 20 * NS + by_ns
     assert LeaderChange(None, "node1", 5) in [event.body for event in machine.events]

@@ -42,10 +42,10 @@ async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
         case "paused":
             press(window, "Ctrl+P")
         case "past":
-            window.panels.charts.range.follow(30)  # the bar appears once the recording is longer than the graphs
-            await until(window.panels.history_bar.isVisible)
-            window.panels.history_bar.setFocus()
-            press(window, "Home")
+            window.panels.charts.setFocus()
+            press(window, "Left, Left, Left, Left")
+            await until(lambda: window.panels.header.time.x() > 0)
+            click(window.panels.header.time)
             await until(lambda: window.windowTitle().startswith("REPLAY"))
         case "past incident":
             (incident,) = fake.monitor.state.open_incidents
@@ -103,7 +103,7 @@ async def test_key_closes_the_palette_and_not_what_is_behind_it(window: MainWind
 
 
 async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWindow, host: WindowHost) -> None:
-    click(window.panels.nodes.tiles["node2"])
+    click(window.panels.nodes.cards["node2"])
     press(window, "Esc, Esc, Esc")
     assert (seen(window), window.panels.side.isVisible(), len(host.opened)) == (LIVE, False, 2)
 
@@ -113,6 +113,7 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
 ) -> None:
     write_example(path := tmp_path / "example.helios")
     await host.open_recording(path)
+    window.view.navigator.open_worst_incident()
     await until(window.panels.title.isVisible)
     press(window, "Esc, Esc, Esc")
     assert (seen(window)[1], window.panels.title.isVisible()) == ("Close recording", False)

@@ -31,7 +31,7 @@ def timeline(window: MainWindow) -> str:
 
 
 def details(window: MainWindow, node: str) -> str:
-    click(window.panels.nodes.tiles[node])
+    click(window.panels.nodes.cards[node])
     window.pacer.refresh()
     return plain(window.panels.node.text.toPlainText())
 
@@ -102,8 +102,8 @@ async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host
     await until(lambda: metric in panels.charts.selection.graphs)
     assert "Total number of requests" in panels.charts.selection.graphs[metric].definition.caption
 
-    assert list(panels.nodes.tiles) == ["node1", "node2", "node3", "node4"]
-    assert "localhost:8004" in panels.nodes.tiles["node4"].tile.text
+    assert list(panels.nodes.cards) == ["node1", "node2", "node3", "node4"]
+    assert "localhost:8004" in panels.nodes.cards["node4"].card.text
     shown = details(window, "node1")
     for value in (
         "Role Leader",

@@ -73,17 +73,17 @@ async def test_election_during_a_gap_happened_by_the_reconnect(
 
 
 @pytest.mark.slow
-async def test_tile_follows_state_changes_without_statuses(
+async def test_card_follows_state_changes_without_statuses(
     host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
-    tiles = host.window.panels.nodes.tiles
+    cards = host.window.panels.nodes.cards
     monitor.subscribe(frozenset({Topic.STATE_CHANGES, Topic.PEER_CHANGES}))
     await until(says(host, "Status is turned off"))
-    await until(lambda: tiles["node1"].tile.state == "Leader")
+    await until(lambda: cards["node1"].card.state == "Leader")
     await server.push("state_change", {"old_state": "Leader", "new_state": "Follower", "term": 6})
-    await until(lambda: tiles["node1"].tile.state == "Follower")
+    await until(lambda: cards["node1"].card.state == "Follower")
     monitor.subscribe(frozenset())
-    await until(lambda: tiles["node1"].tile.state == "was follower")
+    await until(lambda: cards["node1"].card.state == "was follower")
 
 
 @pytest.mark.slow

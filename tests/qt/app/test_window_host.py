@@ -1,6 +1,7 @@
 """The window of the real program: which cluster it shows, its theme, and how it ends."""
 
 import asyncio
+import re
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -87,12 +88,13 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
     assert settings.value("geometry") is not None
 
 
-async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_recording(
+async def test_example_of_the_start_page_says_what_happened_and_is_no_recent_recording(
     host: WindowHost, settings: QSettings
 ) -> None:
     window = host.window
+    window.show()
     click(window.start_page.example)
-    await until(lambda: window.view.is_past_incident)
+    await until(lambda: {"disk", "slow"} <= set(re.findall(r"\w+", " ".join(window.panels.header.headline))))
     assert isinstance(window.view.source, Replay)
     assert recent_recordings(settings) == ()
 
@@ -120,12 +122,11 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
 
 
-async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_names(
-    host: WindowHost, tmp_path: Path
-) -> None:
+async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp_path: Path) -> None:
     window, incident = host.window, write_example(tmp_path / "slow.helios")
     window.show()
     await host.open_recording(tmp_path / "slow.helios")
+    window.view.navigator.open_worst_incident()
     await until(lambda: window.view.is_past_incident)
     assert window.view.incident == incident
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
@@ -185,7 +186,7 @@ async def test_calm_time_of_logs_points_to_their_warnings(host: WindowHost) -> N
 
 async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
-    await until(lambda: host.window.view.is_past_incident)
+    await until(lambda: host.window.view.is_whole_recording)
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])

@@ -21,7 +21,7 @@ def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
     window = QMainWindow()
     qtbot.addWidget(window)
     dialog = ShortcutsDialog(Commands(window, (FIND, DEMO, HOLD, BARE)), window)
-    texts = [label.text() for label in dialog.findChildren(QLabel) if label.text() and label is not dialog.title]
+    texts = [label.text() for label in dialog.findChildren(QLabel) if label.text()]
     assert texts == [
         "File",
         "View",

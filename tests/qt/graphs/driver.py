@@ -51,7 +51,7 @@ def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, 
 
 
 def labels(panel: GraphsPanel) -> set[str]:
-    return {text for text, _place in stack(panel).plots[0].labels}
+    return set(drawn(panel).labels.title_of(panel.graphs[0]).caption.text().split("  ·  "))
 
 
 def stack(panel: GraphsPanel) -> GraphStack:
@@ -62,7 +62,7 @@ def stack(panel: GraphsPanel) -> GraphStack:
 
 def legend(panel: GraphsPanel) -> list[list[str]]:
     """Return the titles and the rows of the first graph's table."""
-    model = drawn(panel).tables[0].model()
+    model = drawn(panel).labels.tables[0].model()
     columns = range(model.columnCount())
     rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
     return [[model.headerData(at, Qt.Orientation.Horizontal) for at in columns], *rows]

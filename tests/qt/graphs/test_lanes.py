@@ -17,7 +17,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.lanes import Lane, Lanes
-from helios_desktop.qt.graphs.legend import GraphStyle
+from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 

@@ -5,6 +5,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
@@ -22,8 +23,8 @@ def entries(menu: QComboBox) -> list[str]:
 def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 5)
     show(panel.view, live.monitor)
-    assert entries(drawn(panel).rpc_menu) == ["append_entries"]
-    assert entries(panel.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
+    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries"]
+    assert entries(panel.labels.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
     panel.setFocus()
     user.press(panel, "Tab, Tab, Down")
     assert graph(panel).current == {"node2 p50": 1, "node2 p99": 4, "node3 p50": 0.5, "node3 p99": 2}
@@ -31,25 +32,26 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
     panel.redraw()
-    assert entries(drawn(panel).rpc_menu) == ["append_entries", "request_vote"]
+    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
     user.press(panel, "Up, Shift+Tab, Down")
     assert graph(panel).definition.title == "request_vote p99"
     assert max(value for _at_s, _name, value in samples(panel)) == 40
 
 
 @pytest.mark.parametrize("scale", [1.0, 1.6, 2.0])
-def test_menus_stay_above_the_axis_with_a_large_font(
+def test_menus_stay_above_the_plot_with_a_large_font(
     panel: GraphsPanel, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, scale: float
 ) -> None:
     monkeypatch.setattr(measures, "text_scale", lambda: scale)
     run(live, 5)
     show(panel.view, live.monitor)
     panel.set_heights(1, 90)
-    first, second = drawn(panel).rpc_menu.geometry(), panel.statistic_menu.geometry()
-    assert first.bottom() < second.top() < second.bottom() < panel.axis_area.top()
-    assert second.height() >= measures.scaled(13)
-    user.click(panel.statistic_menu)
-    user.press(panel.statistic_menu.view(), "Down, Return")
+    first, second = drawn(panel).labels.rpc_menu.geometry(), panel.labels.statistic_menu.geometry()
+    assert first.right() < second.left()
+    assert panel.labels.title_of(graph(panel)).geometry().bottom() < panel.drawn[0].area.top()
+    assert second.height() >= panel.labels.statistic_menu.fontMetrics().height()
+    user.click(panel.labels.statistic_menu)
+    user.press(panel.labels.statistic_menu.view(), "Down, Return")
     assert drawn(panel).selection.statistic == "p50 and p99"
 
 
@@ -60,9 +62,9 @@ def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: FakeCl
         go_on(live, 1)
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": stats}})
     show(panel.view, live.monitor)
-    assert entries(drawn(panel).rpc_menu) == ["append_entries", "request_vote"]
-    assert entries(panel.statistic_menu) == ["avg, min, max", "avg", "min", "max"]
-    panel.statistic_menu.setFocus()
+    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
+    assert entries(panel.labels.statistic_menu) == ["avg, min, max", "avg", "min", "max"]
+    panel.labels.statistic_menu.setFocus()
     user.press(panel, "End")
     assert graph(panel).current == {"max": 10}
 
@@ -73,7 +75,7 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
     go_on(live, 1)
     live.frame("node1", "latency", {"aggregated": {"": stats, "append_entries": stats}, "peers": peers})
     show(panel.view, live.monitor)
-    assert entries(drawn(panel).rpc_menu) == ["all RPCs", "append_entries", ""]
+    assert entries(drawn(panel).labels.rpc_menu) == ["all RPCs", "append_entries", ""]
     for rpc, current in ("all RPCs", {"node2": 7}), ("append_entries", {"avg": 2.5, "min": 1, "max": 10}):
         panel.choose_latency(rpc, "p99")
         assert graph(panel).current == current
@@ -84,7 +86,7 @@ def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -
     live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", "aggregated": stats}}})
     run(live, 5)
     show(panel.view, live.monitor)
-    assert entries(drawn(panel).rpc_menu) == ["append_entries", "all RPCs"]
+    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "all RPCs"]
     for rpc, peak in ("append_entries", 4), ("all RPCs", 700):
         panel.choose_latency(rpc, "p99")
         assert max(value for _at_s, _name, value in samples(panel)) == peak
@@ -105,6 +107,6 @@ def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel
 
 def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
     settings.setValue("graphs", '{"shown": ["lag", "rpc::p90", "median_latency"]}')
-    made = GraphsPanel(view, settings)
+    made = GraphsPanel(view, settings, Tasks())
     qtbot.addWidget(made)
-    assert made.shown_keys == ["lag", "latency"]
+    assert made.shown.keys == ["lag", "latency"]

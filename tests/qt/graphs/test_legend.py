@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, labels, legend, place, run, tip
+from tests.qt.graphs.driver import drawn, graph, legend, place, run, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import go_on
 
@@ -21,7 +21,7 @@ def spike(panel: GraphsPanel, live: FakeCluster) -> None:
 @pytest.mark.usefixtures("spike")
 def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) -> None:
     assert legend(panel) == [
-        ["", "at the end", "usually", "peak"],
+        ["", "now", "usually", "peak"],
         ["node1", "leader", "\N{EN DASH}", "\N{EN DASH}"],
         ["node2", "5 ms", "4 ms", "400 ms"],
         ["node3", "2 ms", "2 ms", "2 ms"],
@@ -34,7 +34,7 @@ def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) 
 
 @pytest.mark.usefixtures("spike")
 def test_click_or_enter_on_a_name_isolates_its_line(panel: GraphsPanel) -> None:
-    table = drawn(panel).tables[0]
+    table = drawn(panel).labels.tables[0]
     user.click_row(table, table.model().index(2, 0))
     assert [line.line.name for line in graph(panel).lines] == ["node3"]
     table.setFocus()
@@ -54,15 +54,15 @@ def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: Graphs
     show(panel.view, live.monitor)
     titles, *rows = legend(panel)
     assert [row[0] for row in rows] == ["node1", *names]
-    assert titles[0] == "6 of 11"
-    table = panel.tables[0]
+    assert titles[0] == "8 of 11"
+    table = panel.labels.tables[0]
     assert table.viewport().rect().contains(table.visualRect(table.model().index(10, 0)))
 
 
 @pytest.mark.usefixtures("spike")
 def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
     user.click(panel, place(panel, START_S + 35.3))
-    user.point(panel.tables[0])
+    user.point(panel.labels.tables[0])
     run(live, 5)
     panel.refresh()
     titles, _leader, slow, _other = legend(panel)
@@ -74,7 +74,5 @@ def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -
 @pytest.mark.usefixtures("spike")
 def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
     panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)])
-    assert "switch replaced" in labels(panel)
+    assert [marker.is_note for marker in drawn(panel).drawn[0].style.markers] == [True]
     assert tip(panel, place(panel, START_S + 20)) == "switch replaced"
-    panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "https://tickets.example.org/browse/OPS-1", 0)])
-    assert "https://tickets.example.org/b…" in labels(panel)

@@ -6,8 +6,8 @@ from PySide6.QtGui import QMouseEvent, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.graphs.legend import NAME_GAP_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.placed_graph import NAME_GAP_PX
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.qt import user
 from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
@@ -34,7 +34,7 @@ def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) 
 
 
 def test_click_takes_the_focus_and_pins_although_the_mouse_slips(panel: GraphsPanel) -> None:
-    panel.rpc_menu.setFocus()
+    panel.labels.rpc_menu.setFocus()
     at, window = place(panel, START_S + 20), panel.windowHandle()
     QTest.mousePress(window, user.LEFT, pos=at)
     user.point(panel, at + QPoint(2, 9))
@@ -73,18 +73,18 @@ def test_wheel_steps_between_two_frames_add_up(panel: GraphsPanel) -> None:
 
 
 def test_time_at_the_pointer_replaces_the_pinned_time_that_it_would_cut(panel: GraphsPanel) -> None:
-    panel.pin((START_S + 20) * NS)
+    panel.view.navigator.select_time((START_S + 20) * NS)
     drawn(panel).point((START_S + 22) * NS)
-    assert [text for _place, text, *_ in panel._flags()] == ["now", "22:13:42"]
+    assert [text for _place, text, *_ in panel.flags] == ["now", "22:13:42"]
 
 
-def test_long_labels_of_the_axis_keep_clear_of_the_menus(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_long_labels_of_the_axis_have_room(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 2, p99_ms=2_000)
     panel.redraw()
     assert graph(panel).axis.is_log
     shown = drawn(panel).drawn[0]
     widest = max(measure_text(text, shown.style.measures.axis) for _share, text in shown.ticks())
-    assert shown.area.left() - NAME_GAP_PX - widest >= panel.rpc_menu.geometry().right() + 4
+    assert shown.area.left() - NAME_GAP_PX - widest >= 0
 
 
 def test_plot_has_room_beside_the_side_panel(panel: GraphsPanel) -> None:

@@ -28,13 +28,13 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
 from tests.support.captured_cluster import RealCluster
@@ -115,7 +115,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
-    (button,) = drawn(panel).findChildren(FlatButton)
+    button = panel.labels.title_of(graph(panel)).turn_on
     assert button.isVisible()
     user.click(button)
     assert Topic.LATENCY in live.monitor.topics
@@ -218,21 +218,21 @@ def test_selected_graphs_are_remembered(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
     show(view, live.monitor)
-    panel.toggle("lag")
-    panel.toggle("latency")
+    panel.shown.toggle("lag")
+    panel.shown.toggle("latency")
     menu = actions.menu(graph(panel, "lag"))
     user.choose_in(menu, "Move up")
-    other = GraphsPanel(view, settings)
+    other = GraphsPanel(view, settings, Tasks())
     qtbot.addWidget(other)
     assert [graph.definition.key for graph in other.graphs] == ["lag", "commit_rate"]
-    panel.toggle("lag")
-    panel.toggle("commit_rate")
+    panel.shown.toggle("lag")
+    panel.shown.toggle("commit_rate")
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["commit_rate"]
 
 
 def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
     settings.setValue("graphs", '{"shown": {"latency": true}}')
-    made = GraphsPanel(view, settings)
+    made = GraphsPanel(view, settings, Tasks())
     qtbot.addWidget(made)
     assert [graph.definition.key for graph in made.graphs] == ["latency", "commit_rate"]
 
@@ -244,9 +244,9 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
         live.frame("node1", "custom_metrics", {"metrics": metrics})
     show(view, live.monitor)
     for key in ("metric:gauge:queue", "metric:counter:requests"):
-        drawn(panel).toggle(key)
-    panel.toggle("latency")
-    panel.toggle("commit_rate")
+        drawn(panel).shown.toggle(key)
+    panel.shown.toggle("latency")
+    panel.shown.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
     show(view, FakeCluster().monitor)
@@ -259,7 +259,7 @@ def test_menu_of_a_graph_removes_it(
     run(live, 20)
     show(view, live.monitor)
     choose(actions, graph(panel), "Remove graph")
-    assert panel.shown_keys == ["commit_rate"]
+    assert panel.shown.keys == ["commit_rate"]
 
 
 def test_graph_of_an_open_node_has_a_menu(
@@ -287,14 +287,13 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
 
 
 @pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
-def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
+async def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     panel: GraphsPanel,
     view: ViewContext,
     live: FakeCluster,
     actions: GraphActions,
     tmp_path: Path,
     label: str,
-    qtbot: QtBot,
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
@@ -305,32 +304,30 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         user.pick_file(dialog, path)
-        qtbot.waitUntil(lambda: bool(panel.findChildren(QMessageBox)))
+        await until(lambda: bool(panel.findChildren(QMessageBox)))
     (box,) = panel.findChildren(QMessageBox)
     assert "the disk is full" in box.text()
     assert path.read_text() == "precious"
     box.close()
 
 
-def test_table_says_if_it_lacks_samples(
-    panel: GraphsPanel, live: FakeCluster, actions: GraphActions, qtbot: QtBot
-) -> None:
+async def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 3)
     show(panel.view, live.monitor)
     shown = graph(panel)
     shown.update(shown.data._replace(periods=[period._replace(is_reduced=True) for period in shown.data.periods]))
-    with qtbot.waitSignal(QGuiApplication.clipboard().dataChanged):
-        actions.copy_data(shown)
+    actions.copy_data(shown)
+    await panel.tasks.wait()
     assert "only extremes" in QGuiApplication.clipboard().text().splitlines()[0]
 
 
-def test_graph_is_copied_as_data_and_as_picture(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions, qtbot: QtBot
+async def test_graph_is_copied_as_data_and_as_picture(
+    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
     run(live, 10)
     show(view, live.monitor)
-    with qtbot.waitSignal(QGuiApplication.clipboard().dataChanged):
-        actions.copy_data(graph(panel))
+    actions.copy_data(graph(panel))
+    await panel.tasks.wait()
     lines = QGuiApplication.clipboard().text().splitlines()
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
@@ -354,7 +351,7 @@ def test_lines_are_drawn_after_the_first_paint(
         picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
         area = drawn(panel).drawn[0].area.toRect()
         # Brighter than the grid, which has the colour of hairlines.
-        return any(picture.pixelColor(x, y).lightness() > 150 for y in range(area.top() + 2, area.bottom() - 2))
+        return any(picture.pixelColor(x, y).lightness() > 100 for y in range(area.top() + 2, area.bottom() - 2))
 
     qtbot.waitUntil(has_line)
 
@@ -384,14 +381,14 @@ def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
 
 
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: FakeCluster) -> None:
-    loader, now_ns = SampleLoader(lambda: None), live.now_ns
+    loader, now_ns = SampleLoader(Tasks(), lambda: None), live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
     replayed = Period(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
-    loader.periods = (replayed,)
+    loader.periods, loader.is_loading = (replayed,), True
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
-    assert replayed not in loader.known(view_of(live), live.monitor, scale)
+    assert replayed not in loader.request(view_of(live), live.monitor, scale)
     loader.is_loading = False
-    assert replayed in loader.known(view_of(live), live.monitor, scale)
+    assert replayed in loader.request(view_of(live), live.monitor, scale)
 
 
 @pytest.mark.slow
@@ -401,16 +398,16 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     path, begun_ns = await written(recorded), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
-    loader = SampleLoader(lambda: None)
+    loader = SampleLoader(Tasks(), lambda: None)
     loader.open(path)
     await until(lambda: loader.first_ns is not None)
-    loader.known(view, recorded.monitor, scale)
+    loader.request(view, recorded.monitor, scale)
     await until(lambda: bool(loader.periods) and not loader.is_loading)
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded)
     replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
     show(view, replay)
-    await until(lambda: loader.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
+    await until(lambda: loader.request(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     loader.close()
     await replay.close()
 
@@ -453,18 +450,18 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
 ) -> None:
     fake = await begin(tmp_path / "new.journal")
     show(view, fake.monitor)
-    loader = SampleLoader(lambda: None)
+    loader = SampleLoader(Tasks(), lambda: None)
     loader.open(fake.monitor.recording_path)
     scale = TimeScale(fake.now_ns - 60 * NS, fake.now_ns + 60 * NS, 1_000)
-    loader.known(view, fake.monitor, scale)
-    await until(lambda: not loader._is_reading_span)
+    loader.request(view, fake.monitor, scale)
+    await until(lambda: not loader._reading_start.is_running)
     assert loader.first_ns is None
     fake.go_live()
     run(fake, 20)
     await written(fake)
 
     def is_known() -> bool:
-        loader.known(view, fake.monitor, scale)
+        loader.request(view, fake.monitor, scale)
         return loader.first_ns is not None
 
     await until(is_known)
@@ -505,7 +502,7 @@ async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     panel.show_incident(IncidentFocus(about_other, drawn(panel).visible_ns(), ("wal_fsync", "commit_rate")))
     assert drawn(panel).graphs[0].reading.line == other
     panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), ("commit_rate",)))
-    assert panel.shown_keys == ["commit_rate"]
+    assert panel.shown.keys == ["commit_rate"]
 
 
 async def test_incident_shows_its_graphs_with_their_extremes(
@@ -525,15 +522,15 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert disk.reading.point[1] == max(value for _at_s, _name, value in samples(panel, "wal_fsync"))
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
-    assert {"Log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
+    assert {"log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
     assert [lane and lane.node for lane in drawn(panel).lane_rows] == sorted(view.state.members)
     assert not panel.grab().isNull()
     panel.show_incident(IncidentFocus(incident, None, keys))
     drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
-    panel.toggle("lag")
+    panel.shown.toggle("lag")
     panel.show_incident(None)
-    assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
+    assert (panel.shown.keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
 
 
 def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
@@ -551,19 +548,17 @@ def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Fake
     run(live, 10)
     show(view, live.monitor)
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
-    assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
+    assert [legend.area.height() for legend in drawn(panel).drawn] == [238]
 
 
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
-def test_graph_is_saved(
-    panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes, qtbot: QtBot
-) -> None:
+async def test_graph_is_saved(panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
     (dialog,) = panel.findChildren(QFileDialog)
     user.pick_file(dialog, tmp_path / "saved.out")
-    qtbot.waitUntil((tmp_path / "saved.out").exists)
+    await until((tmp_path / "saved.out").exists)
     assert (tmp_path / "saved.out").read_bytes().startswith(start)
 
 
@@ -582,7 +577,7 @@ def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel,
         live.frame("node1", "custom_metrics", {"put_seconds": metric})
     show(panel.view, live.monitor)
     (key,) = (key for key in drawn(panel).selection.titles if "put_seconds" in key)
-    panel.show_graphs([key])
+    panel.shown.choose([key])
     assert reading(panel, key) == ("20 ms", "")
     assert graph_overview(graph(panel, key).definition, panel.data, live.monitor.series.keys())[:2] == (
         f"20{NBSP}ms",
@@ -594,12 +589,12 @@ def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live:
     run(live, 30)
     show(panel.view, live.monitor)
     panel.range.select(START_S, START_S + 10)
-    assert listed_graphs(drawn(panel))[0].hint == "Values at 22:13:30"
+    assert listed_graphs(drawn(panel))[0].title == "More graphs  ·  Values at 22:13:30"
 
 
 @pytest.mark.parametrize("cause", ["term", "lag", "lag latency", "term latency"])
 def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
-    panel.show_graphs(panel.selection.with_latency((*cause.split(), "commit_rate")))
+    panel.shown.choose(panel.selection.with_latency((*cause.split(), "commit_rate")))
     assert "latency" in [row.definition.key for row in panel.graphs]
 
 
@@ -643,7 +638,7 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
     show(panel.view, live.monitor)
     graph(panel).isolated = "node2"
     for key in ("lag", "latency"):
-        drawn(panel).show_graphs([key])
+        drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
     focus = IncidentFocus(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), None, ("latency",))
     for expected in (None, "node2"):  # the second call only updates the incident

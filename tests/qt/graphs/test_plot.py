@@ -1,4 +1,4 @@
-"""No peak, lone sample or gap disappears from a plot, and its words stay clear of its lines."""
+"""No peak, lone sample or gap disappears from a plot."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -24,7 +24,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import GraphStyle, Legend, spread
+from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, PlacedGraph, spread
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
@@ -53,13 +53,12 @@ def plot_of(
     *,
     breaks: Sequence[int] = (),
     outages: Sequence[tuple[int, int]] = (),
-    caption: str = "",
     is_proved: bool = True,
 ) -> Plot:
     """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`."""
     times_s = START_S + np.linspace(0, span_s, len(values))
     series = {SeriesKey("commit_rate", "", "value"): Samples(times_s, values, times_s[list(breaks)])}
-    graph = GraphRow(replace(next(known for known in standard_graphs() if known.key == COMMIT_RATE), caption=caption))
+    graph = GraphRow(next(known for known in standard_graphs() if known.key == COMMIT_RATE))
     scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState()
     graph.update(VisibleData([Period(*scale[:2], state, series, ())], scale, scale.until_ns, state))
     bands = []
@@ -70,8 +69,8 @@ def plot_of(
     style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
     stack = GraphStack(None)
     stack.setBackgroundBrush(DARK.background)
-    (area,) = stack.arrange(QSize(1_100, 136), 100, 0, 1, 0)
-    stack.draw([Legend(graph, area, style)], scale, style, scale.until_ns)
+    (area,) = stack.arrange(QSize(1_100, 136), 100, -TITLE_PX, 1, 0)
+    stack.draw([PlacedGraph(graph, area, style)], scale, style, scale.until_ns)
     _STACKS.append(stack)
     return stack.plots[0]
 
@@ -107,23 +106,17 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
         SeriesKey("rpc_range", "vote", stat): Samples(times_s, values[stat], times_s[[5, 6] if stat == "min" else [8]])
         for stat in RANGE_STATS
     }
-    graph, data = GraphRow(range_graphs(series)[0]), plot._legend.graph.data
+    graph, data = GraphRow(range_graphs(series)[0]), plot._placed.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
-    plot.draw(Legend(graph, plot._legend.area, plot._legend.style), is_effect=True)
+    plot.draw(PlacedGraph(graph, plot._placed.area, plot._placed.style))
     picture = picture_of(plot)
     assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
 
 
 def test_zero_is_drawn_on_a_log_scale() -> None:
     plot = plot_of(np.array([900.0, 1, 1, 1, 0, 0, 0, 1, 1, 1, 1]), 10)
-    assert "Log scale" in dict(plot.labels)
+    assert plot.left.logMode
     assert min(line_at(plot, 500)) > 95
-
-
-def test_text_of_a_server_is_not_read_as_html() -> None:
-    plot = plot_of(np.zeros(99), caption="<b>help</b>")
-    items = plot.box.allChildren()
-    assert [item.toPlainText() for item in items if isinstance(item, pg.TextItem)] == ["<b>help</b>"]
 
 
 def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
@@ -135,29 +128,12 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
     assert not plot.left.grid
 
 
-@pytest.mark.parametrize("rate", [0.0, 5.0, 12.0, 20.0, 50.0])
-def test_longest_outage_is_labelled_first_and_no_line_passes_through_a_label(rate: float) -> None:
-    plot = plot_of(np.array([80.0, *[rate] * 999]), outages=[(500, 2), (540, 9)])
-    assert [text for text, _place in plot.labels] == ["no leader for 9.0\xa0s", "no leader for 2.0\xa0s"]
-    (_, longest), (_, shortest) = plot.labels
-    assert shortest.right() < 500 < 549 < longest.left()
-    assert not any(place.top() < y < place.bottom() for place in (longest, shortest) for y in line_at(plot, 900))
-
-
 @pytest.mark.parametrize("is_proved", [False, True])
 def test_only_what_is_proved_is_red(is_proved: bool) -> None:
     picture = picture_of(plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved))
     colours = [picture.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
     assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_proved
     assert any(picture.pixelColor(x, 60) != DARK.background for x in range(605, 635))
-
-
-def test_no_label_stands_at_another_band() -> None:
-    plot = plot_of(np.ones(1_000), outages=[(440, 2), (500, 9), (560, 3)])
-    assert [(text.split()[3], place.left() > 563, place.right() < 440) for text, place in plot.labels] == [
-        ("3.0", True, False),
-        ("2.0", False, True),
-    ]
 
 
 @given(st.lists(st.floats(-20, 120), max_size=7))
@@ -170,9 +146,9 @@ def test_spread_marks_are_apart_and_within_their_room(wanted: list[float]) -> No
 
 def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
     plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
-    graph = plot._legend.graph
+    graph = plot._placed.graph
     graph.definition = replace(graph.definition, high=10**1.5)
-    plot.draw(plot._legend, is_effect=True)
+    plot.draw(plot._placed)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
     x, y = plot._items["curve"][-1].getData()
     assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])

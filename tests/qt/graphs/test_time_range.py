@@ -18,12 +18,13 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title, time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.buttons import ToolButton
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run, stack
 from tests.support.fakes import NS, START_S, FakeCluster, show
@@ -95,7 +96,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert not view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
-    user.point(panel.tables[0])
+    user.point(panel.labels.tables[0])
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
     user.double_click(panel, QPoint(500, 80))
     assert panel.range.selected is None
@@ -116,7 +117,7 @@ def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContex
     run(live, 50)
     show(view, live.monitor)
     first = drawn(panel).visible_ns()
-    QTest.keyClick(panel, Qt.Key.Key_Left)
+    QTest.keyClick(panel, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
     assert drawn(panel).visible_ns()[1] < first[1]
     QTest.keyClick(panel, Qt.Key.Key_Plus)
     assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < first[1] - first[0]
@@ -127,7 +128,7 @@ def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContex
 def test_range_button_shows_and_changes_the_range(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, settings: QSettings, qtbot: QtBot
 ) -> None:
-    button = FlatButton(opens=True)
+    button = ToolButton(opens=True)
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
     panel.range.changed.connect(lambda: menu.show_range(view.times, view.present_ns))
@@ -138,7 +139,7 @@ def test_range_button_shows_and_changes_the_range(
     user.choose_in(menu, "1\xa0h")
     assert button.text() == "1\xa0h"
     assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
-    assert GraphsPanel(view, settings).range.length_s == 3_600
+    assert GraphsPanel(view, settings, Tasks()).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
     panel.range.select(START_S - 86_400, START_S - 86_310)
@@ -237,7 +238,7 @@ def test_pointer_and_axis_name_the_day_unless_it_is_today(panel: GraphsPanel, li
     for back_s, flag, title in ((0, "22:10:00", "UTC"), (86_400, "13 Nov 22:10:00", "13 Nov, UTC")):
         panel.range.select(START_S - back_s - 500, START_S - back_s)
         drawn(panel).point((START_S - back_s - 200) * NS)
-        assert [text for _place, text, *_ in panel._flags()] == [flag]
+        assert [text for _place, text, *_ in panel.flags] == [flag]
         assert axis_title(panel.scale, TimeStyle.UTC, panel.view.present_ns) == title
 
 

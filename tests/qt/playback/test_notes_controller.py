@@ -11,11 +11,11 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.graphs.driver import drawn
 from tests.qt.user import click, click_row, opened, press
 from tests.qt.window.steps import click_event
-from tests.support.fakes import NS, FakeCluster, show
+from tests.support.fakes import FakeCluster, show
 from tests.support.files import notes_in
 from tests.support.recordings import events_of, journal
 from tests.support.waiting import until
@@ -59,13 +59,9 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fa
     assert (note.at_ns, note.event, note.text) == (fake.monitor.log[number].at_ns, number, "Here\nit began")
 
 
-async def test_b_bookmarks_the_selected_range_of_the_history_bar(window: MainWindow, fake: FakeCluster) -> None:
-    strip = window.panels.history_bar
-    await until(lambda: strip.whole[0] < fake.now_ns - 60 * NS)
-    for _press in range(5):
-        QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
-    chosen = strip.selected_range
-    assert chosen is not None
+async def test_b_bookmarks_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
+    window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
+    chosen = drawn(window.panels.charts).visible_ns()
     await noted(window, "all of it")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
@@ -121,20 +117,6 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     assert "No bookmarks yet" in notes.whole.text()
 
 
-async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, fake: FakeCluster) -> None:
-    await noted(window, "here")
-    strip = window.panels.history_bar
-    fake.now_s += 30  # as long as it is the present, the handle stands before it
-    fake.tick()
-    window.pacer.refresh()
-
-    def is_marked() -> bool:
-        image = strip.grab().toImage()
-        return any(image.pixelColor(x, 3) == DARK.text_secondary for x in range(image.width()))
-
-    await until(is_marked)
-
-
 async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow) -> None:
     await noted(window, "the lease expired")
     charts = window.panels.charts
@@ -152,11 +134,11 @@ async def test_bookmarks_need_a_recording(window: MainWindow) -> None:
 
 async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -> None:
     await noted(window, "the lease expired")
-    notes, history = window.playback_controller.notes_controller.list.model, window.panels.history_bar
+    notes, graphs = window.playback_controller.notes_controller.list.model, window.panels.charts
     window.playback_controller.notes_controller.show_list()
-    await until(lambda: bool(notes.rows and history.overview))
+    await until(lambda: bool(notes.rows and graphs.notes))
     show(window.view, FakeCluster().monitor)
-    assert (notes.rows, history.overview) == ([], None)
+    assert (notes.rows, graphs.notes) == ([], ())
 
 
 async def test_text_is_kept_if_a_note_cannot_be_written(

@@ -22,6 +22,7 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.graphs.driver import drawn
 from tests.qt.user import answer, choose_action, click, opened, press
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.waiting import until
@@ -85,33 +86,26 @@ async def test_opening_begins_in_the_folder_for_saving(window: MainWindow, tmp_p
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["recording.save", "recording.report"])
-@pytest.mark.parametrize("is_shown", [True, False])
-async def test_range_of_the_history_bar_is_offered_only_if_that_is_shown(
-    window: MainWindow, command: str, *, is_shown: bool
-) -> None:
-    window.panels.history_bar.setVisible(is_shown)
+async def test_range_of_the_graphs_is_offered(window: MainWindow, command: str) -> None:
     choose_action(window.commands[command])
-    assert any("history bar" in button.text() for button in dialog_of(window).spans.buttons()) is is_shown
+    assert any("of the graphs" in button.text() for button in dialog_of(window).spans.buttons())
 
 
 @pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
-    strip = window.panels.history_bar
-    await until(lambda: strip.whole[0] < fake.now_ns - 60 * NS)
-    for _press in range(10):
-        QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
+    window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
+    selected = drawn(window.panels.charts).visible_ns()
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Selected range"
     dialog.path.setText(str(tmp_path / "part.helios"))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    assert strip.selected_range is not None
     with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
         extent, all_there_is = part.extent(), whole.extent()
     assert extent.first_ns is not None
     assert extent.last_ns is not None
-    assert strip.selected_range[0] <= extent.first_ns <= extent.last_ns < strip.selected_range[1]
+    assert selected[0] <= extent.first_ns <= extent.last_ns < selected[1]
     assert 0 < extent.observations < all_there_is.observations
 
 

@@ -52,8 +52,13 @@ class WindowDriver:
         await self.settle()
 
     async def chip(self, kind: RowKind) -> None:
-        """Click a chip."""
-        user.click(self.header.chips.buttons[kind])
+        """Click a chip, or choose it in the menu if it is hidden."""
+        chips = self.header.chips
+        if chips.buttons[kind].isVisible():
+            user.click(chips.buttons[kind])
+        else:
+            user.click(chips.more)
+            user.choose(chips.findChildren(QMenu)[-1], chips.buttons[kind].accessibleName())
         await self.settle()
 
     def click(self, text: str, modifier: Qt.KeyboardModifier = user.NO_MODIFIER) -> None:
@@ -163,7 +168,7 @@ async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: Windo
     text = driver.window.panels.inspector.text.plain_text
     assert text.index('"error": "disk full"') < text.index("What it means")
     QApplication.sendPostedEvents()
-    assert all(driver.header.chips.buttons[kind].isVisible() for kind in CHIP_KINDS)
+    assert [kind for kind in CHIP_KINDS if driver.header.chips.buttons[kind].isVisible()] == ["errors", "periodic"]
     user.click(driver.window.panels.side.close_)
     driver.click("disk full")
     assert driver.window.panels.side.is_open("inspector")
@@ -281,7 +286,7 @@ async def test_selected_node_filters_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["one"], "node1")
     await driver.errors(["two"], "node2")
     await driver.chip(RowKind.ERRORS)
-    user.click(driver.window.panels.nodes.tiles["node1"])
+    user.click(driver.window.panels.nodes.cards["node1"])
     await driver.settle()
     assert driver.texts == ["node1 reported an error: one"]
     user.click(driver.header.nodes)

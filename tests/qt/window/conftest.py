@@ -11,5 +11,5 @@ from tests.support.waiting import until
 async def watching(window: MainWindow, live: FakeCluster) -> MainWindow:
     """Give a window that watches a cluster that is well."""
     show(window.view, live.monitor)
-    await until(lambda: len(window.panels.nodes.tiles) == 3)
+    await until(lambda: len(window.panels.nodes.cards) == 3)
     return window

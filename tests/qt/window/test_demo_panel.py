@@ -42,7 +42,7 @@ async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
     assert demo.faults == [{"fault": "partition", "nodes": ["node3"]}]
     live.now_s += 9
     panel.refresh()
-    assert button.accessibleName() == "Partition, on, 9\xa0s"
+    assert (button.text(), button.accessibleName()) == ("Partition: on, 9\xa0s", "Partition, on")
     click(panel.nodes["node1"])
     assert not button.is_on
 

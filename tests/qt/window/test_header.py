@@ -122,7 +122,7 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
         heights.add(header.height())
     live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     header.refresh()
-    assert heights | {header.height()} == {124}
+    assert heights | {header.height()} == {108}
 
 
 @pytest.mark.parametrize("width", [640, 700, 800])
@@ -223,5 +223,5 @@ def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     show(view, live.monitor)
     header.resize(1300, header.height())
     title = header.heading.title
-    assert (title.font().pixelSize(), header.height()) == (42, 186)
+    assert (title.font().pixelSize(), header.height()) == (42, 162)
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text

@@ -4,16 +4,16 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QPoint, Qt
+from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
+from tests.qt.graphs.driver import drawn
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
 from tests.support.fakes import NS, START_S, FakeCluster, show
@@ -60,21 +60,21 @@ async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
     await heal(made)
     await written(made.fake)
     show(window.view, made.fake.monitor)
-    window.panels.charts.show_graphs(["lag"])
+    window.panels.charts.shown.choose(["lag"])
     await visit(window, incident)
     return made
 
 
 @pytest.mark.slow
-async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWindow, past: SimulatedFake) -> None:
+async def test_past_incident_replaces_band_and_cards_until_escape(window: MainWindow, past: SimulatedFake) -> None:
     panels, description = window.panels, window.view.description
     assert description is not None
     header, since_ns, until_ns = panels.header, *description.span_ns
     assert "was partitioned" in panels.title.title.text()
-    assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
+    assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 36)
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
     assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
-    assert panels.charts.shown_keys != ["lag"]
+    assert panels.charts.shown.keys != ["lag"]
     assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
     panels.why.copy_text()
@@ -92,7 +92,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(window: MainWi
     assert window.view.source is past.fake.monitor
     assert (window.view.incident, window.view.is_paused) == (None, False)
     assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
-    assert (panels.charts.shown_keys, panels.charts.range.selected) == (["lag"], None)
+    assert (panels.charts.shown.keys, panels.charts.range.selected) == (["lag"], None)
 
 
 @pytest.mark.slow
@@ -110,18 +110,10 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
-async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow) -> None:
-    incident, bar = window.view.incident, window.panels.history_bar
+async def test_search_leads_to_the_incident(window: MainWindow) -> None:
+    incident = window.view.incident
     assert incident is not None
-    await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents()))
-    bar.setFocus()
-    press(bar, "Left")
-    window.pacer.refresh()
-    assert not window.view.is_past_incident
-    x = bar.width() - MARGIN - bar.scale.width_px + round(bar.scale.x_of(incident.since_ns))
-    click(bar, QPoint(x + 2, 20))
-    assert window.view.incident == incident
-
+    await until(window.panels.timeline.incidents)
     window.view.navigator.go_live()
     palette = window.command_controller.palette
     palette.open()
@@ -217,7 +209,8 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
     QApplication.processEvents()
-    charts = window.panels.charts
+    charts = drawn(window.panels.charts)
+    QApplication.processEvents()
     updated = QSignalSpy(charts.updated)
     window.view.navigator.open_incident(incident)
     QApplication.sendPostedEvents()

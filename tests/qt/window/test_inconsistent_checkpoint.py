@@ -18,4 +18,4 @@ async def test_window_shows_a_mutated_checkpoint(source: str, window: MainWindow
             show(window.view, monitor)
             window.pacer.refresh()
             window.grab()
-            assert window.panels.nodes.tiles.keys() == monitor.state.nodes.keys(), change
+            assert window.panels.nodes.cards.keys() == monitor.state.nodes.keys(), change

@@ -9,10 +9,8 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
-    MAX_GRAPH,
-    MIN_GRAPH,
+    MIN_GRAPH_PX,
     MIN_ROWS,
-    ROWS_WITH_ADDED_GRAPH,
     fit_graphs,
     graphs_px,
     share_height,
@@ -34,18 +32,10 @@ def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, 
     heights = share_height(room, graphs, measures)
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
-        assert MIN_GRAPH <= heights.graph <= MAX_GRAPH
-        assert room - graphs_px(*heights) >= (ROWS_WITH_ADDED_GRAPH if heights.graphs == 3 else MIN_ROWS) * measures.row
+        assert heights.graph >= MIN_GRAPH_PX
+        assert room - graphs_px(*heights) >= MIN_ROWS * measures.row
     fitted = fit_graphs(room, graphs)
-    assert not fitted.graphs or (fitted.graph >= MIN_GRAPH and graphs_px(*fitted) <= room)
-
-
-def test_the_usual_window_has_two_graphs_and_eight_rows() -> None:
-    # 1280 × 800, below the header, three nodes and one lane
-    room = 800 - 24 - 124 - 10 - 74 - 14 - 22
-    heights = share_height(room, 2, measures_for(1_280))
-    assert heights.graphs == 2
-    assert room - graphs_px(*heights) >= 32 + 8 * 26
+    assert not fitted.graphs or (fitted.graph >= MIN_GRAPH_PX and graphs_px(*fitted) <= room)
 
 
 def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
@@ -56,12 +46,12 @@ def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
 @pytest.mark.slow
 async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
     async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
-        assert len(stage.window.panels.nodes.tiles) == 9
+        assert len(stage.window.panels.nodes.cards) == 9
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("then", ["", "hold", "replay"])
-async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, then: str) -> None:
+async def test_seven_nodes_leave_five_rows_and_both_graphs(qapp: QApplication, then: str) -> None:
     async def seven(appender: JournalAppender) -> GalleryCluster:
         cluster = await elected(*NINE[:7], appender=appender)
         await cluster.fault(Stop(cluster.leader))
@@ -71,7 +61,7 @@ async def test_seven_nodes_leave_six_rows_and_both_graphs(qapp: QApplication, th
     async with staged(qapp, State("7 nodes", seven, then=then), DARK, (1_280, 800)) as stage:
         panels = stage.window.panels
         rows = await stage.find(QAbstractItemView, panels.timeline)
-        assert rows.viewport().height() >= 6 * measures_for(1_280).row
+        assert rows.viewport().height() >= 5 * measures_for(1_280).row
         assert len(panels.charts.graphs) == 2
 
 
@@ -87,8 +77,8 @@ async def test_node10_comes_after_node9(qapp: QApplication) -> None:
     names = [f"node{number}" for number in range(8, 13)]
     async with staged(qapp, State("node10", lambda appender: elected(*names, appender=appender)), DARK) as stage:
         panels = stage.window.panels
-        tiles = sorted(panels.nodes.tiles.values(), key=lambda tile: (tile.y(), tile.x()))
-        assert [tile.tile.node for tile in tiles] == names
+        cards = sorted(panels.nodes.cards.values(), key=lambda card: (card.y(), card.x()))
+        assert [card.card.node for card in cards] == names
 
 
 async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(

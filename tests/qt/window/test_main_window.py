@@ -202,7 +202,7 @@ async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: F
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
     live.status("node3", leader="node2", term=5)
-    await until(lambda: watching.panels.nodes.tiles["node2"].tile.state == "Leader")
+    await until(lambda: watching.panels.nodes.cards["node2"].card.state == "Leader")
 
 
 async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: FakeCluster) -> None:
@@ -246,10 +246,10 @@ async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, 
     for node in ("node1", "node2", "node3"):
         live.status(node, leader="node2", term=5)
     watching.pacer.refresh()
-    assert watching.panels.nodes.tiles["node1"].tile.state == "Leader"
+    assert watching.panels.nodes.cards["node1"].card.state == "Leader"
     press(watching, "Ctrl+L")
     assert not watching.view.is_paused
-    assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
+    assert watching.panels.nodes.cards["node2"].card.state == "Leader"
 
 
 def stop_all(live: FakeCluster) -> None:
@@ -277,7 +277,7 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     stop_all(live)
     await loaded(watching)
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
-    assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
+    assert all(card.card.is_lost for card in panels.nodes.cards.values())
     if held == "graphs":
         assert (panels.charts.visible_ns(), panels.header.pause.text()) == (axis, "Reset zoom")
         click(panels.header.pause)
@@ -301,9 +301,9 @@ async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow
 
 
 async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow) -> None:
-    tile = watching.panels.nodes.tiles["node2"]
-    tile.setFocus()
-    QTest.keyClick(tile, Qt.Key.Key_Space)
+    card = watching.panels.nodes.cards["node2"]
+    card.setFocus()
+    QTest.keyClick(card, Qt.Key.Key_Space)
     assert watching.view.node == "node2"
     assert not watching.view.is_paused
 

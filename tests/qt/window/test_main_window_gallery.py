@@ -19,8 +19,8 @@ from PySide6.QtWidgets import (
 
 from helios_desktop import qt
 from helios_desktop.qt.inspector.details_page import DetailsPage
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.dialogs import FilesDialog
-from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.tools.gallery.panels import SHOWN
@@ -49,7 +49,7 @@ async def test_every_panel_and_every_dialog_is_in_the_gallery(hidden_window: Mai
     assert dialogs - {FilesDialog} <= shown  # the system draws that one
     public = (part for name, part in vars(hidden_window.panels).items() if not name.startswith("_"))
     parts = {type(part) for part in public if isinstance(part, QWidget)}
-    assert {kind for kind in parts if not issubclass(kind, FlatButton | DetailsPage | DemoPanel | QSplitter)} <= shown
+    assert {kind for kind in parts if not issubclass(kind, ToolButton | DetailsPage | DemoPanel | QSplitter)} <= shown
     assert {panel.title for panel in SHOWN if not panel.states} == set()
 
 

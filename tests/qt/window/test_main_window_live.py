@@ -26,7 +26,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         await until(lambda: (panels.header.headline.text, panels.header.live.text()) == ("Healthy", "Live"))
         first = monitor.state.health.leader
         assert first is not None
-        assert panels.nodes.tiles[first].tile.state == "Leader"
+        assert panels.nodes.cards[first].card.state == "Leader"
 
         button = panels.demo.leader
         places = button.geometry(), panels.faults.geometry()
@@ -35,7 +35,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         click(panels.faults)
         click(panels.demo.nodes[first])
         await until(lambda: panels.demo.buttons["stop"].is_on)
-        await until(lambda: panels.nodes.tiles[first].tile.state == "Stopped")
+        await until(lambda: panels.nodes.cards[first].card.state == "Stopped")
         await until(lambda: monitor.state.health.leader not in {None, first})
         click(panels.faults)
         await until(lambda: button.text() == f"Start {first}" and not panels.header.why.isHidden())

@@ -53,7 +53,7 @@ async def test_recording_with_damaged_metadata_is_shown(
         connection.execute(change)
     replay = await show(path)
     assert window.view.source is replay
-    await until(lambda: window.panels.history_bar.overview is not None)
+    await until(lambda: window.panels.header.summary is not None)
     choose_action(window.commands["recording.save"])
 
 

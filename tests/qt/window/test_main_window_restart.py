@@ -28,7 +28,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: window.view.navigator.toggle_all_clusters(),
         lambda window: window.view.navigator.show_start_page(),
         lambda window: choose_action(window.commands["window.full"]),
-        lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "lag"])),
+        lambda window: window.panels.charts.shown.toggle(rng.choice(["latency", "commit_rate", "lag"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),
         lambda window: window.panels.show_why(),
     ]

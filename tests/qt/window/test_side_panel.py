@@ -25,8 +25,8 @@ async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -
 
 
 async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: MainWindow) -> None:
-    side, tile = window.panels.side, window.panels.nodes.tiles["node2"]
-    click(tile)
+    side, card = window.panels.side, window.panels.nodes.cards["node2"]
+    click(card)
     assert (side.is_open("node"), side.title.text()) == (True, "node2")
     click(side.close_)
     assert (side.isHidden(), window.view.node) == (True, None)
@@ -36,11 +36,11 @@ async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: 
 
 
 async def test_enter_opens_the_node_with_the_focus(window: MainWindow) -> None:
-    tile = window.panels.nodes.tiles["node2"]
+    card = window.panels.nodes.cards["node2"]
     window.activateWindow()
-    tile.setFocus()
-    await until(tile.hasFocus)
-    QTest.keyClick(tile, Qt.Key.Key_Return)
+    card.setFocus()
+    await until(card.hasFocus)
+    QTest.keyClick(card, Qt.Key.Key_Return)
     assert window.panels.side.is_open("node")
 
 

@@ -69,7 +69,7 @@ async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeClus
 async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int) -> str:
     """Click a cell of the legend, and return the text of the side panel."""
     charts, inspector = drawn(window.panels.charts), window.panels.inspector
-    table = charts.tables[charts.graphs.index(shown)]
+    table = charts.labels.tables[charts.graphs.index(shown)]
     user.click_row(table, table.model().index(row, column))
     await until(lambda: inspector._loading is None)
     assert window.panels.side.is_open("inspector")
@@ -122,7 +122,7 @@ async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWin
     charts, tables = window.panels.charts, list[str]()
     window.panels.graph_actions._with_table(graph(charts), ",", lambda make: tables.append(make()))
     assert "avg from node1 to all its peers (ms)" in tables[0]
-    delegate = charts.rpc_menu.itemDelegate()
+    delegate = charts.labels.rpc_menu.itemDelegate()
     assert isinstance(delegate, QStyledItemDelegate)
     assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]
 
@@ -162,7 +162,7 @@ async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
     charts = window.panels.charts
     user.click(charts, place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y())))
     assert legend(charts)[0][0] == "from node1"
-    header = charts.tables[0].horizontalHeader()
+    header = charts.labels.tables[0].horizontalHeader()
     assert header.sectionSize(0) >= measure_text("from node1", SMALL)
 
 
@@ -170,15 +170,20 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     window: MainWindow, tmp_path: Path, fake: FakeCluster
 ) -> None:
     write_example(tmp_path / "example.journal")
-    show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config))
+    show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config, 2**62))
     charts = window.panels.charts
     charts.range.follow(EVERYTHING)
     await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
     for row in range(3):
         shown = graph(charts, "wal_fsync")
-        name = charts.tables[charts.graphs.index(shown)].model().index(row, 0).data(Qt.ItemDataRole.AccessibleTextRole)
+        name = (
+            charts.labels.tables[charts.graphs.index(shown)]
+            .model()
+            .index(row, 0)
+            .data(Qt.ItemDataRole.AccessibleTextRole)
+        )
         text = await click_value(window, shown, row, 3)
-        assert f"From {name} at" in text
+        assert window.panels.inspector.origin.text().startswith(f"From {name} at")
         assert "wal_fsync" in text
 
 

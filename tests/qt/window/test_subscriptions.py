@@ -1,10 +1,8 @@
 """Subscriptions: the switches apply at once, and what is turned off disturbs nothing else."""
 
 import pytest
-from PySide6.QtCore import QEvent, QPoint, Qt
-from PySide6.QtGui import QColor, QEnterEvent
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
@@ -63,23 +61,6 @@ def test_first_switch_has_a_focus_ring_only_for_the_keyboard(
     qtbot.waitUntil(switch.hasFocus)
     assert (switch.grab().toImage().pixelColor(1, switch.height() // 2) == theme_of(switch).accent) is by_keyboard
     header.subscriptions.popover.close()
-
-
-def test_button_keeps_no_stale_highlight_behind_the_popover(qtbot: QtBot, live: FakeCluster) -> None:
-    header = header_of(qtbot, view_of(live))
-    button = header.subscriptions
-
-    def on_screen() -> QColor:
-        QApplication.processEvents()
-        corner = button.mapTo(header, QPoint(4, button.height() // 2))
-        return header.screen().grabWindow(header.winId()).toImage().pixelColor(corner)
-
-    plain = on_screen()
-    QApplication.sendEvent(button, QEnterEvent(QPoint(), QPoint(), QPoint()))
-    button.update()
-    assert on_screen() != plain
-    QApplication.sendEvent(button, QEvent(QEvent.Type.Leave))  # when a popup opens, Qt sends no HoverLeave with it
-    assert on_screen() == plain
 
 
 def test_etcd_has_no_subscriptions(qtbot: QtBot, fake: FakeCluster) -> None:

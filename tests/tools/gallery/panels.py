@@ -29,11 +29,11 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
-from helios_desktop.qt.playback.history_bar import HistoryBar
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.playback.notes_dialog import NotesDialog
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.settings.settings_dialog import SettingsDialog
+from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
@@ -42,7 +42,6 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
@@ -254,8 +253,7 @@ SHOWN: Final = (
     Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
-    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.panels.history_bar)),
-    Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
+    Panel(PANELS, "Nodes", NodeCards, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
     Panel(PANELS, "More graphs", GraphList, _of(lambda stage: stage.window.panels.graph_list)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),

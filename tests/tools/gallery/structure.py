@@ -25,7 +25,7 @@ from PySide6.QtWidgets import (
     QWidgetItem,
 )
 
-from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.labels import ElidedLabel
 from tests.tools.gallery.painted import Written
 from tests.tools.gallery.states import has_glyphs
@@ -77,7 +77,7 @@ def _of_widget(widget: QWidget) -> Iterator[str]:
         return
     needed, room = _needed_px(widget, text), _room_px(widget)
     is_elided = isinstance(widget, QComboBox) or (
-        isinstance(widget, FlatButton) and widget.minimumSizeHint().width() <= room
+        isinstance(widget, ToolButton) and widget.minimumSizeHint().width() <= room
     )
     if needed > room + _SLACK_PX and not (is_elided and text in widget.toolTip()):
         yield f"cut: “{text}” needs {needed} px and has {room}"

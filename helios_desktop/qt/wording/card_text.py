@@ -1,4 +1,4 @@
-"""What the tile of each node says. Pure functions of the state."""
+"""What the card of each node says. Pure functions of the state."""
 
 from collections.abc import Iterator
 from typing import Final, NamedTuple
@@ -31,12 +31,12 @@ _UPTIME_VALID_NS: Final = 35 * NS
 """Three periods of the slowest source that is polled for uptimes."""
 
 
-class TileValue(NamedTuple):
+class CardValue(NamedTuple):
     """A value below its label.
 
     is_old: it is the last one that was reported, and may not be true any more
     is_off: its subscription is turned off
-    brief:  the value as a phrase, if it can stand for the whole tile
+    brief:  the value as a phrase, if it can stand for the whole card
     """
 
     label: str
@@ -46,8 +46,8 @@ class TileValue(NamedTuple):
     brief: str = ""
 
 
-class Tile(NamedTuple):
-    """The contents of a node's tile.
+class Card(NamedTuple):
+    """The contents of a node's card.
 
     state:       its role, or what is wrong with it
     note:        beside the state: since when it leads, or how old its values are
@@ -60,7 +60,7 @@ class Tile(NamedTuple):
     symbol: str
     state: str
     note: str = ""
-    values: tuple[TileValue, ...] = ()
+    values: tuple[CardValue, ...] = ()
     cause_parts: tuple[str, ...] = ()
     is_lost: bool = False
     is_past: bool = False
@@ -74,7 +74,7 @@ class Tile(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The whole tile in one line, with the full name."""
+        """The whole card in one line, with the full name."""
         values = (f"{value.label} {value.text}" for value in self.values)
         return ", ".join(filter(None, (f"{self.node}: {self.state} {self.note}".strip(), self.cause, *values)))
 
@@ -85,12 +85,12 @@ class Tile(NamedTuple):
         return next(filter(None, details), "")
 
 
-def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
-    """Return a tile per member, in the order of their names."""
+def cards_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Card]:
+    """Return a card per member, in the order of their names."""
     members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
-    tiles = [_with_finding(_tile(member, state, health, now_ns, times), member, health) for member in members]
+    cards = [_with_finding(_card(member, state, health, now_ns, times), member, health) for member in members]
     names = short_names(state.members)
-    return [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
+    return [card._replace(cause_parts=tuple(map(names.shorten, card.cause_parts))) for card in cards]
 
 
 def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
@@ -105,20 +105,18 @@ def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
     return Role.UNKNOWN, "Unknown"
 
 
-def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Tile:
-    """Return the tile with what is wrong with a member that is not lost, in place of its values."""
+def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
+    """Return the card with what is wrong with a member that is not lost."""
     if member.is_lost or not member.label:
-        return tile
+        return card
     found = next(
         (finding for finding in health.findings if member.id in finding.nodes and finding.label == member.label), None
     )
     has_problem = found is None or found.level is not Health.HEALTHY
-    return tile._replace(
-        values=(), cause_parts=_parts(member.label, found.detail if found else ""), has_problem=has_problem
-    )
+    return card._replace(cause_parts=_parts(member.label, found.detail if found else ""), has_problem=has_problem)
 
 
-def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
+def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
     node, role = state.nodes[member.id], member.role
     if member.is_lost:
         word = member.lost_text
@@ -126,7 +124,7 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
         last = _values(node, state, role, now_ns, is_past=True)
         known = tuple(value for value in last if not value.is_off) if node.term is not None else ()
-        return Tile(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
+        return Card(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
     role, was = _last_known(member, state) if is_past else (role, "")
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
@@ -137,54 +135,57 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was, age, values, parts, is_past=True, role=role)
+        return Card(node.id, symbol, was, age, values, parts, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
     word = state.role_text(role).capitalize()
-    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, parts, role=role)
+    return Card(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, parts, role=role)
 
 
-def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[TileValue]:
+def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[CardValue]:
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     is_old = is_past or node.is_stale
     if off_since_ns(state, Topic.STATUS) is not None:
-        yield TileValue("Term and lag", TURNED_OFF, is_off=True)
+        yield CardValue("Term and lag", TURNED_OFF, is_off=True)
         is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
     else:
-        yield TileValue("Term", _count(node.term), is_old)
+        yield CardValue("Term", _count(node.term), is_old)
+        if state.reports_replication:
+            yield CardValue("Commit", _count(node.commit_index), is_old)
+            yield CardValue("Applied", _count(node.last_applied), is_old)
         if role is Role.LEADER and state.reports_replication:
             status = observer.report.status
-            yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
+            yield CardValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
         elif state.reports_replication:
             is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
-            yield TileValue("Lag", _count(node.lag), is_lag_old, brief=brief)
+            yield CardValue("Lag", _count(node.lag), is_lag_old, brief=brief)
     uptime = uptime_value(node, state, now_ns, is_old=is_old)
     if any(observer.capabilities.has_topics for observer in state.observers.values()):
-        snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
+        snapshot = CardValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
-            yield value if off_since_ns(state, topic) is None else TileValue(value.label, TURNED_OFF, is_off=True)
+            yield value if off_since_ns(state, topic) is None else CardValue(value.label, TURNED_OFF, is_off=True)
         return
     # etcd reports no snapshots, and uptime and size only if it serves metrics.
     report = observer.report
     size = report.measurements[-1].size_bytes if report.measurements else None
     if size is not None and report.measured is not None:
         yield uptime
-        yield TileValue("Database", size_text(size), is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS)
+        yield CardValue("Database", size_text(size), is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS)
     elif report.status is not None and report.status.value.version:
-        yield TileValue("Version", report.status.value.version, is_old)
+        yield CardValue("Version", report.status.value.version, is_old)
 
 
-def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> TileValue:
+def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> CardValue:
     """Return the uptime, which counts on from the last report unless that is old. A stopped node has none."""
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
     if reported is None or node.uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
-        return TileValue("Uptime", UNKNOWN)
+        return CardValue("Uptime", UNKNOWN)
     # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
     is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
     is_old = is_old or (not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS)
     elapsed_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
-    return TileValue("Uptime", rough_age_text(node.uptime_ns + elapsed_ns), is_old)
+    return CardValue("Uptime", rough_age_text(node.uptime_ns + elapsed_ns), is_old)
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:

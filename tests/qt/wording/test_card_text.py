@@ -1,16 +1,16 @@
-"""The values of a tile: only what the source reports, and no age that is a guess."""
+"""The values of a card: only what the source reports, and no age that is a guess."""
 
 import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
-from helios_desktop.qt.wording.tile_text import TileValue, tiles_of
+from helios_desktop.qt.wording.card_text import CardValue, cards_of
 from tests.support.fakes import FakeCluster
 
 
-def values_of(fake: FakeCluster) -> dict[str, TileValue]:
+def values_of(fake: FakeCluster) -> dict[str, CardValue]:
     state = fake.monitor.state
-    return {value.label: value for value in tiles_of(state, state.health, fake.now_ns, TimeStyle.UTC)[0].values}
+    return {value.label: value for value in cards_of(state, state.health, fake.now_ns, TimeStyle.UTC)[0].values}
 
 
 def run(fake: FakeCluster, seconds: int) -> None:
@@ -24,7 +24,7 @@ def run(fake: FakeCluster, seconds: int) -> None:
 def test_uptime_has_one_unit_and_is_valid_until_the_gateway_pushes_the_next(live: FakeCluster) -> None:
     live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
     run(live, 1)
-    assert values_of(live)["Uptime"] == TileValue("Uptime", "3\xa0h")
+    assert values_of(live)["Uptime"] == CardValue("Uptime", "3\xa0h")
     run(live, 40)
     assert not values_of(live)["Uptime"].is_old
 

@@ -1,18 +1,18 @@
-"""The text beside a graph: its title and its reading at the left. It needs no pyqtgraph."""
+"""The place, the colours and the ticks of a graph. It needs no pyqtgraph."""
 
 import math
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QPainter
+from PySide6.QtGui import QColor, QPainter
 
 from helios_desktop.core.graphs.bands import Band, label_order, label_sides
-from helios_desktop.core.graphs.definitions import LATENCY, GraphLine
+from helios_desktop.core.graphs.definitions import GraphLine
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.formatting import TimeStyle, split_unit
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.graphs.painting import (
@@ -20,29 +20,28 @@ from helios_desktop.qt.graphs.painting import (
     draw_text,
 )
 from helios_desktop.qt.style.measures import Measures, scaled
-from helios_desktop.qt.style.theme import Theme, ui_font
+from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import measure_text
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 16
 """Between two plots."""
 NAME_GAP_PX: Final = 10
+MIN_GRAPH_PX: Final = 60
 MAX_BAND_LABELS: Final = 10
-MENU_PX: Final = 26
-TICKS_PX: Final = 56
-"""The part of the gutter for the value axis."""
-_CLEAR_PX: Final = 6
-_MIN_BAND_PX: Final = 3.0
-_MIN_TICK_PX: Final = 22
+TITLE_PX: Final = 22
+"""The line above each plot."""
+MIN_BAND_PX: Final = 3.0
+"""Even the shortest outage or gap is drawn this wide."""
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
 
 
 class Marker(NamedTuple):
-    """A vertical line where an incident began, at a numbered mark, or at a note, which has a `text`."""
+    """A vertical line where an incident began, at a numbered mark, or at a note, whose line is dashed."""
 
     at_ns: int
     colour: QColor
-    text: str = ""
+    is_note: bool = False
 
 
 class GraphStyle(NamedTuple):
@@ -56,19 +55,23 @@ class GraphStyle(NamedTuple):
     bands: Sequence[Band]
     markers: Sequence[Marker]
 
+    def colour_of(self, node: str) -> QColor:
+        """Return the colour of a member, as on its card."""
+        member = self.colours.get(node)
+        return (
+            self.theme.accent if member is None else QColor(member.dark if self.theme.name == "dark" else member.light)
+        )
+
     def label_colour(self, band: Band) -> QColor:
         """Return the colour of a band's label."""
         return self.theme.critical_text if band.proved_ns else self.theme.text_secondary
 
 
-class Legend:
-    """The text around `area`, the place of a plot."""
+class PlacedGraph:
+    """A graph in `area`, the place of its plot."""
 
     def __init__(self, graph: GraphRow, area: QRectF, style: GraphStyle) -> None:
         self.graph, self.area, self.style = graph, area, style
-        self._title = "Latency" if graph.definition.key == LATENCY else graph.definition.title  # its menus say more
-        self._room = style.measures.gutter - scaled(TICKS_PX)
-        self.is_title_cut = measure_text(self._title, style.measures.body, QFont.Weight.DemiBold) > self._room
 
     def pen_of(self, line: GraphLine) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line."""
@@ -77,53 +80,30 @@ class Legend:
         if member is None:
             is_weak = line.key.is_bound or line.is_faint
             return theme.text_tertiary if is_weak else theme.text, Qt.PenStyle.SolidLine
-        colour = QColor(member.dark if theme.name == "dark" else member.light)
+        colour = self.style.colour_of(line.member)
         colour.setAlphaF(0.5 if line.is_faint else 1)
         return colour, _PEN_STYLES[member.stroke]
 
     def paint(self, painter: QPainter) -> None:
-        """Write the reading, and why the graph is empty."""
+        """Write why the graph is empty."""
         area, style = self.area, self.style
         y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.absence)
         draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
-        self._paint_gutter(painter)
 
     def ticks(self) -> list[tuple[float, str]]:
         """Return the share of the height and the label of each tick of the value axis."""
         graph = self.graph
-        ticks = graph.axis.ticks(graph.definition.quantity.tick, int(self.area.height() // _MIN_TICK_PX) + 1)
+        ticks = graph.axis.ticks(
+            graph.definition.quantity.tick, int(self.area.height() // scaled(2 * self.style.measures.axis)) + 1
+        )
         return [(share, text if graph.lines else "") for share, text in ticks]
 
-    def _paint_gutter(self, painter: QPainter) -> None:
-        graph, area, theme, measures = self.graph, self.area, self.style.theme, self.style.measures
-        reading, y = graph.reading, area.top() + 9
-        draw_text(
-            painter, 0, y, self._title, theme.text, measures.body, weight=QFont.Weight.DemiBold, max_width=self._room
-        )
-        if graph.definition.key == LATENCY:
-            y, text = y + scaled(20 + 2 * MENU_PX), ", ".join(filter(None, (reading.value, reading.detail)))
-            if reading.is_old and y < area.bottom():
-                draw_text(painter, 0, y, text, theme.text_tertiary, measures.body, max_width=self._room)
-            return
-        y += ui_font(measures.title).pixelSize() + 4
-        if reading.value:
-            number, unit = split_unit(reading.value) if graph.definition.quantity.unit else (reading.value, "")
-            emphasis = theme.text_tertiary if reading.is_old else theme.warning if reading.is_high else theme.text
-            emphasis = theme.critical_text if reading.is_critical else emphasis
-            weak = theme.text_tertiary if reading.is_old else theme.text_secondary
-            x = draw_text(painter, 0, y, number, emphasis, measures.title, weight=QFont.Weight.Medium) + 4
-            x += draw_text(painter, x, y, unit, weak, measures.title) + 6 if unit else 2
-            draw_text(painter, x, y + 1, reading.extreme, theme.text_tertiary, measures.body)
-            y += ui_font(measures.title).pixelSize() + 4
-        detail = self.style.names.shorten(reading.detail)
-        draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=self._room + NAME_GAP_PX)
 
-
-def overhang_px(graph: GraphRow, measures: Measures) -> int:
-    """Return how much more than `TICKS_PX` the value axis needs to keep clear of the words and menus beside it."""
+def ticks_px(graph: GraphRow, measures: Measures) -> int:
+    """Return the width of the value axis. Usual labels all get the same, so that the plots do not move."""
     ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
-    widest = max((measure_text(text, measures.axis) for _share, text in ticks), default=0)
-    return max(0, math.ceil(widest) + NAME_GAP_PX + _CLEAR_PX - scaled(TICKS_PX))
+    texts = "0000 ms", *(text for _share, text in ticks)
+    return math.ceil(max(measure_text(text, measures.axis) for text in texts)) + NAME_GAP_PX
 
 
 def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> list[float]:
@@ -144,7 +124,7 @@ def paint_outages(painter: QPainter, style: GraphStyle, scale: TimeScale, area: 
 
     def part(since_ns: int, until_ns: int) -> QRectF:
         left = scale.clip(since_ns)
-        return QRectF(area.left() + left, area.top(), max(_MIN_BAND_PX, scale.clip(until_ns) - left), area.height())
+        return QRectF(area.left() + left, area.top(), max(MIN_BAND_PX, scale.clip(until_ns) - left), area.height())
 
     for band in reversed(label_order(style.bands)):
         draw_hatch(painter, part(band.since_ns, band.until_ns), style.theme.mark)

@@ -1,13 +1,13 @@
-"""Node tiles: each keeps its place, and stale values are marked."""
+"""Node cards: each keeps its place, and stale values are marked."""
 
 import pytest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_desktop.qt.wording.tile_text import TileValue
+from helios_desktop.qt.wording.card_text import CardValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
@@ -15,9 +15,9 @@ from tests.support.fakes import FakeCluster, show
 
 
 @pytest.fixture
-def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
+def nodes(qtbot: QtBot, view: ViewContext) -> NodeCards:
     """Give the row of nodes."""
-    made = NodeTiles(view)
+    made = NodeCards(view)
     qtbot.addWidget(made)
     made.resize(1280, 80)
     made.show()
@@ -25,20 +25,23 @@ def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
 
 
 def test_leader_has_no_time_if_its_election_was_not_seen(
-    nodes: NodeTiles, view: ViewContext, live: FakeCluster
+    nodes: NodeCards, view: ViewContext, live: FakeCluster
 ) -> None:
     show(view, live.monitor)
     nodes.refresh()
-    assert list(nodes.tiles) == ["node1", "node2", "node3"]
-    leader = nodes.tiles["node1"].tile
+    assert list(nodes.cards) == ["node1", "node2", "node3"]
+    leader = nodes.cards["node1"].card
     assert (leader.state, leader.is_lost) == ("Leader", False)
-    assert leader.text == "node1: Leader, Term 4, Lag 0, Uptime —, Last snapshot —"
+    assert (
+        " ".join(leader.text.split())
+        == "node1: Leader, Term 4, Commit 104 221, Applied 104 221, Lag 0, Uptime —, Last snapshot —"
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Stopped"), (Partition, "Partitioned")])
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
-    nodes: NodeTiles, view: ViewContext, fault: type[Stop | Partition], state: str
+    nodes: NodeCards, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:
     made = SimulatedFake()
     await made.run(60)
@@ -47,62 +50,63 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     await made.run(30)
     show(view, made.fake.monitor)
     nodes.refresh()
-    assert list(nodes.tiles) == ["node1", "node2", "node3"]
-    first, second = nodes.tiles[leader], nodes.tiles[made.leader]
-    assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
-    assert first.tile.cause.startswith("since")
-    assert first.tile.values[0].text.isdigit()
-    assert first.tile.values[0].is_old
-    assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
-    assert ("Uptime —" in first.tile.text) is (fault is Stop)
-    for node in nodes.tiles:
+    assert list(nodes.cards) == ["node1", "node2", "node3"]
+    first, second = nodes.cards[leader], nodes.cards[made.leader]
+    assert (first.card.node, first.card.state, first.card.is_lost) == (leader, state, True)
+    assert first.card.cause.startswith("since")
+    assert first.card.values[0].text.isdigit()
+    assert first.card.values[0].is_old
+    assert (second.card.state, "since" in second.card.note) == ("Leader", True)
+    assert ("Uptime —" in first.card.text) is (fault is Stop)
+    for node in nodes.cards:
         made.fake.sent_subscribe(node, frozenset())
     made.fake.wait(42)
     show(view, made.fake.monitor)
     nodes.refresh()
-    assert first.tile.state == ("was unreachable" if fault is Stop else "was partitioned")
-    assert second.tile.state == "was leader"
+    assert first.card.state == ("was unreachable" if fault is Stop else "was partitioned")
+    assert second.card.state == "was leader"
 
 
 def test_old_reports_show_the_last_known_role_and_their_age(
-    nodes: NodeTiles, view: ViewContext, live: FakeCluster
+    nodes: NodeCards, view: ViewContext, live: FakeCluster
 ) -> None:
     live.wait(42)
     show(view, live.monitor)
     nodes.refresh()
-    tile = nodes.tiles["node1"].tile
-    assert (tile.state, tile.is_past) == ("was leader", True)
-    assert (tile.note, tile.values[0]) == ("42\xa0s ago", TileValue("Term", "4", is_old=True))
+    card = nodes.cards["node1"].card
+    assert (card.state, card.is_past) == ("was leader", True)
+    assert (card.note, card.values[0]) == ("42\xa0s ago", CardValue("Term", "4", is_old=True))
 
 
-def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: FakeCluster) -> None:
+def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     nodes.refresh()
-    tile = nodes.tiles["node2"]
-    click(tile)
+    card = nodes.cards["node2"]
+    click(card)
     assert view.node == "node2"
-    click(tile)
+    click(card)
     assert view.node is None
 
 
-def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext) -> None:
+def test_many_nodes_share_the_width_in_rows(nodes: NodeCards, view: ViewContext) -> None:
     made = SimulatedFake(nodes=9)
     show(view, made.fake.monitor)
     nodes.refresh()
+    nodes.resize(nodes.width(), nodes.sizeHint().height())
     QApplication.processEvents()
-    places = [tile.geometry() for tile in nodes.tiles.values()]
+    places = [card.geometry() for card in nodes.cards.values()]
     assert len(places) == 9
     assert not any(place.intersects(other) for at, place in enumerate(places) for other in places[at + 1 :])
     assert max(place.bottom() for place in places) < nodes.height()
 
 
 def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
-    qtbot: QtBot, nodes: NodeTiles, view: ViewContext, live: FakeCluster
+    qtbot: QtBot, nodes: NodeCards, view: ViewContext, live: FakeCluster
 ) -> None:
     show(view, live.monitor)
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
     nodes.refresh()
-    (link,) = (link for link in nodes.tiles["node2"].links if link.isVisible())
+    (link,) = (link for link in nodes.cards["node2"].links if link.isVisible())
     with qtbot.waitSignal(view.subscriptions_requested):
         click(link)
     assert (link.accessibleName(), view.node) == ("Uptime of node2: turned off", None)

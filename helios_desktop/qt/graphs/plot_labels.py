@@ -1,0 +1,90 @@
+"""The widgets around the plots: a title above each, and a legend at its right."""
+
+from collections.abc import Sequence
+
+from PySide6.QtCore import (
+    QObject,
+    QRect,
+    Signal,
+)
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.graphs.definitions import (
+    LATENCY,
+)
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.qt.graphs.legend_table import LegendTable
+from helios_desktop.qt.graphs.placed_graph import (
+    GAP_PX,
+    NAME_GAP_PX,
+    TITLE_PX,
+    PlacedGraph,
+)
+from helios_desktop.qt.graphs.selection import GraphSelection
+from helios_desktop.qt.graphs.title import GraphMenu, GraphTitle
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.view import ViewContext
+
+
+class PlotLabels(QObject):
+    """Creates the titles and `tables` as children of `canvas`, and keeps them beside their plots."""
+
+    latency_chosen = Signal(str, str)
+    """The user chose this kind of RPC and this statistic in the menus."""
+    line_isolated = Signal()
+    sample_opened = Signal(object, object, object)
+    """See `LegendTable`."""
+
+    def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
+        super().__init__(canvas)
+        self._view, self._selection, self._canvas = view, selection, canvas
+        self.tables: list[LegendTable] = []
+        self.rpc_menu, self.statistic_menu = GraphMenu("Kind of RPC"), GraphMenu("Statistic")
+        self._titles = {LATENCY: GraphTitle(view, canvas, self.rpc_menu, self.statistic_menu)}
+        for menu in (self.rpc_menu, self.statistic_menu):
+            menu.activated.connect(self._read_menus)
+
+    def _read_menus(self) -> None:
+        self.latency_chosen.emit(self.rpc_menu.currentText(), self.statistic_menu.currentText())
+
+    def title_of(self, graph: GraphRow) -> GraphTitle:
+        """Return the line above a graph."""
+        if graph.definition.key not in self._titles:
+            self._titles[graph.definition.key] = GraphTitle(self._view, self._canvas)
+        return self._titles[graph.definition.key]
+
+    def place(self, drawn: Sequence[PlacedGraph]) -> None:
+        """Show the titles of these graphs, and hide the others."""
+        selection, titles, height = self._selection, [self.title_of(placed.graph) for placed in drawn], scaled(TITLE_PX)
+        self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
+        self.statistic_menu.show_choices(selection.latencies.get(selection.rpc, []), selection.statistic)
+        for title, placed in zip(titles, drawn, strict=True):
+            title.setGeometry(0, round(placed.area.top()) - GAP_PX // 2 - height, self._canvas.width(), height)
+        for title in self._titles.values():
+            title.setVisible(title in titles)
+        while len(self.tables) < len(drawn):
+            self.tables.append(LegendTable(self._canvas))
+            self.tables[-1].isolated.connect(self.line_isolated)
+            self.tables[-1].sample_opened.connect(self.sample_opened)
+        for table in self.tables[len(drawn) :]:
+            table.hide()
+
+    def show_values(self, drawn: Sequence[PlacedGraph], when: str, leader: str | None) -> None:
+        """Write the present readings.
+
+        Args:
+            drawn: The graphs that were given to `place`.
+            when: The heading of the first column of values, such as "now".
+            leader: Who led at that time, if known.
+        """
+        for placed, table in zip(drawn, self.tables, strict=False):
+            graph, area = placed.graph, placed.area.toRect()
+            self.title_of(graph).show_graph(graph)
+            if not graph.lines or (graph.is_off and not self._view.is_replay):
+                table.hide()
+                continue
+            left = area.right() + 1 + NAME_GAP_PX
+            place = QRect(left, area.top() - GAP_PX // 2, self._canvas.width() - left, area.height() + GAP_PX)
+            table.show_rows(
+                placed, place, when, leader, has_titles=table is self.tables[0] or self.tables[0].isHidden()
+            )

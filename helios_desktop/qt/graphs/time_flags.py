@@ -1,0 +1,67 @@
+"""The labels on the time axis for the present, the selected time and the pointer."""
+
+from typing import NamedTuple
+
+from PySide6.QtCore import (
+    QRectF,
+)
+from PySide6.QtGui import QColor, QPainter
+
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.formatting import count_days, point_text
+from helios_desktop.qt.graphs.painting import draw_text
+from helios_desktop.qt.graphs.placed_graph import (
+    GAP_PX,
+)
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.painting import measure_text
+
+
+class TimeFlag(NamedTuple):
+    """A time as `text` in `colour` on `fill`. `place` is in the coordinates of the canvas."""
+
+    place: QRectF
+    text: str
+    fill: QColor
+    colour: QColor
+
+    def paint(self, painter: QPainter, px: int) -> None:
+        """Draw the flag with letters of this size."""
+        centre = self.place.center()
+        painter.fillRect(self.place, self.fill)
+        draw_text(painter, centre.x() - measure_text(self.text, px) / 2, centre.y(), self.text, self.colour, px)
+
+
+def time_flags(
+    view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: int | None, *, is_following: bool
+) -> list[TimeFlag]:
+    """Return the flags, except those that a more important one would cover.
+
+    Args:
+        view: Has the present and the selected time.
+        scale: The visible time range.
+        axis: The place of the time axis, which ends where the plots do.
+        px: The font size.
+        pointed_ns: The time under the pointer, if any.
+        is_following: The range ends at the present.
+    """
+    theme, flags = view.theme, list[TimeFlag]()
+
+    def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
+        width = measure_text(text, px) + padding
+        left = axis.right() - max(width, scale.width_px - max(0.0, scale.clip(at_ns) - width / 2))
+        place = QRectF(left, axis.top() + 1, width, axis.height() - 2)
+        flags[:] = [*(flag for flag in flags if not flag.place.intersects(place)), TimeFlag(place, text, fill, colour)]
+
+    def text_of(at_ns: int) -> str:
+        days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
+        return point_text(at_ns, view.times, with_day=days > 1)
+
+    if is_following:
+        add(scale.until_ns, text_of(view.now_ns) if view.is_paused else "now", theme.background, theme.text, 0)
+    selected_ns = view.navigator.selected_ns
+    if selected_ns and scale.since_ns <= selected_ns <= scale.until_ns:
+        add(selected_ns, text_of(selected_ns), theme.accent_fill, theme.on_accent)
+    if pointed_ns and pointed_ns != selected_ns:
+        add(pointed_ns, text_of(pointed_ns), theme.surface, theme.text)
+    return flags

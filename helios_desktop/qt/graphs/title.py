@@ -1,0 +1,78 @@
+"""The line above a plot: its name, its menus, its reading, and how it is drawn. The plot itself has no words."""
+
+from collections.abc import Iterator, Sequence
+
+from PySide6.QtWidgets import QComboBox, QLayout, QPushButton, QWidget
+
+from helios_desktop.core.graphs.definitions import LATENCY
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.event_types import SUBSCRIPTIONS
+from helios_desktop.core.model.formatting import clock_style, time_text
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox
+from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind, show_text, show_tip
+
+
+class GraphMenu(QComboBox):
+    """Chooses what the latency graph shows."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(sizeAdjustPolicy=QComboBox.SizeAdjustPolicy.AdjustToContents)
+        self.setAccessibleName(name)
+        self.setProperty("kind", "graph")
+
+    def show_choices(self, texts: Sequence[str], current: str) -> None:
+        """Offer these texts; none hide the menu. An open list stays as it is."""
+        self.setVisible(bool(texts))
+        if not self.view().isVisible():
+            if list(texts) != [self.itemText(at) for at in range(self.count())]:
+                self.clear()
+                self.addItems(texts)
+                self.view().setMinimumWidth(self.view().sizeHintForColumn(0) + self.fontMetrics().height())
+            self.setCurrentText(current)
+
+
+class GraphTitle(QWidget):
+    """The title of one graph. `turn_on` is shown while its subscription is turned off."""
+
+    def __init__(self, view: ViewContext, parent: QWidget, *menus: GraphMenu) -> None:
+        super().__init__(parent)
+        self._view = view
+        self._topics: list[Topic] = []
+        self._name, self._value, self.caption = make_label(kind="heading"), make_label(), ElidedLabel("faint")
+        self.turn_on = QPushButton("Turn on")
+        self.turn_on.setProperty("kind", "graph")
+        self.turn_on.clicked.connect(lambda: view.subscribe(self._topics))
+        row = hbox(self._name, *menus, self.turn_on, self._value, self.caption, grows=self.caption)
+        row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
+        self.setLayout(row)
+        self.hide()
+
+    def show_graph(self, graph: GraphRow) -> None:
+        """Describe the graph as it is now."""
+        definition, reading = graph.definition, graph.reading
+        is_latency = definition.key == LATENCY  # its menus and its table say more
+        has_reading = reading.is_old or not is_latency
+        show_text(self._name, "Latency" if is_latency else definition.title)
+        show_tip(self._name, definition.explanation)
+        show_text(self._value, f"{reading.value} {reading.extreme}".strip() if has_reading else "")
+        kinds = {"problem": reading.is_critical, "faint": reading.is_old, "warning": reading.is_high}
+        show_kind(self._value, next((kind for kind, is_true in kinds.items() if is_true), ""))
+        self._value.setVisible(bool(self._value.text()))
+        words = reading.detail if has_reading else "", *self._remarks(graph)
+        self.caption.show_line(self._view.names.shorten("  ·  ".join(filter(None, words))))
+        self.turn_on.setVisible(graph.is_off and not self._view.is_replay)
+        if definition.topic is not None:
+            self._topics = [definition.topic]
+            self.turn_on.setAccessibleName(f"Turn on {SUBSCRIPTIONS[definition.topic].name}")
+
+    def _remarks(self, graph: GraphRow) -> Iterator[str]:
+        definition = graph.definition
+        if definition.topic is not None and graph.off:
+            since = time_text(graph.off[-1].since_ns, clock_style(self._view.times))
+            yield f"You turned off {SUBSCRIPTIONS[definition.topic].name} at {since}."
+        if graph.lines:
+            yield definition.caption
+            yield "log scale" if graph.axis.is_log else ""
+            yield definition.high_text if definition.high < graph.axis.top else ""

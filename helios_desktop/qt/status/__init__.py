@@ -1,0 +1,1 @@
+"""The status panels: a card for each node."""

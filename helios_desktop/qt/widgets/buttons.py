@@ -1,0 +1,96 @@
+"""Stock buttons, which get their colours from the style sheet."""
+
+from typing import Final, Literal
+
+from PySide6.QtCore import QEvent, QSize, Qt
+from PySide6.QtGui import QIcon, QKeyEvent
+from PySide6.QtWidgets import QPushButton, QSizePolicy, QStyleOptionToolButton, QToolButton, QWidget
+
+from helios_desktop.qt.style.icons import ICON_PX, line_icon
+from helios_desktop.qt.style.measures import scaled
+
+PADDING: Final = 8
+"""From the edge of a `ToolButton` to its text, in pixels."""
+_LEAST_CHARACTERS: Final = 14
+
+
+class ToolButton(QToolButton):
+    """A button whose symbol has the colour of its text. A click leaves the focus where it is.
+
+    Args:
+        text: Plain text, without a mnemonic.
+        symbol: A name from `icons.SHAPES`; "" for none.
+        kind: Selects the rule of the style sheet. The default has no background.
+        opens: Shows the arrow of a menu. The owner opens it, because `setMenu` would run a nested event loop.
+    """
+
+    def __init__(
+        self,
+        text: str = "",
+        symbol: str = "",
+        *,
+        kind: Literal["", "filled", "primary", "title", "warning"] = "",
+        opens: bool = False,
+    ) -> None:
+        self._symbol = ""
+        super().__init__()
+        self.setProperty("kind", kind)
+        self.setProperty("opens", opens)
+        self.setIconSize(QSize(scaled(ICON_PX), scaled(ICON_PX)))
+        self.show_parts(text, symbol)
+
+    def show_parts(self, text: str, symbol: str = "") -> None:
+        """Set the text and the symbol before it."""
+        style = Qt.ToolButtonStyle
+        self.setText(text.replace("&", "&&"))
+        beside = style.ToolButtonTextBesideIcon if text else style.ToolButtonIconOnly
+        self.setToolButtonStyle(beside if symbol else style.ToolButtonTextOnly)
+        if symbol != self._symbol:
+            self._symbol = symbol
+            self._draw_symbol()
+
+    def allow_shrinking(self) -> None:
+        """Let a layout that lacks room shorten the text with an ellipsis."""
+        self.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
+
+    def minimumSizeHint(self) -> QSize:
+        """Return the whole size, or that of a few words after `allow_shrinking`."""
+        size = self.sizeHint()
+        if self.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Maximum:
+            size.setWidth(min(size.width(), _LEAST_CHARACTERS * self.fontMetrics().horizontalAdvance("n")))
+        return size
+
+    def initStyleOption(self, option: QStyleOptionToolButton) -> None:
+        """Add the arrow."""
+        super().initStyleOption(option)
+        if self.property("opens"):
+            option.features |= QStyleOptionToolButton.ToolButtonFeature.HasMenu
+
+    def changeEvent(self, event: QEvent) -> None:
+        """Follow the colour of the text."""
+        super().changeEvent(event)
+        if event.type() is QEvent.Type.PaletteChange and self._symbol:
+            self._draw_symbol()
+
+    def _draw_symbol(self) -> None:
+        self.setIcon(line_icon(self._symbol, self.palette().buttonText().color()) if self._symbol else QIcon())
+
+
+class RowButton(QPushButton):
+    """A button with a layout of labels in place of its text."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.setCursor(Qt.CursorShape.PointingHandCursor)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Minimum)
+
+    def sizeHint(self) -> QSize:
+        """Return the size of the layout, which `QPushButton` ignores."""
+        return QWidget.sizeHint(self)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Enter presses the button, as Space does."""
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+            self.click()
+        else:
+            super().keyPressEvent(event)

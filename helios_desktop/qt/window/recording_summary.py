@@ -1,0 +1,68 @@
+"""The headline of a whole recording: what happened in it."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.graphs.definitions import LATENCY
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text, count_text, duration_text
+from helios_desktop.core.model.incident import NOTICEABLE_S, Incident
+from helios_desktop.core.model.sentences import as_sentence, names_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.widgets.heading import Headline
+
+_SPIKE: Final = 10
+"""A peak of this many times the usual value is worth a headline."""
+_HINT: Final = "The cards show the end; click a graph for another time."
+
+
+class Peak(NamedTuple):
+    """The highest latency, as a phrase, and whether it stands out."""
+
+    text: str = ""
+    is_spike: bool = False
+
+
+def peak_of(graph: GraphRow) -> Peak:
+    """Return the peak of a graph in its time range."""
+    row = max(graph.legend_rows(None), key=lambda row: row.peak or 0, default=None)
+    if row is None or not row.peak:
+        return Peak()
+    what = "Latency" if graph.definition.key == LATENCY else graph.definition.title
+    return Peak(
+        f"{what} peaked at {graph.definition.value_text(row.peak)}", row.peak >= _SPIKE * (row.usual or row.peak)
+    )
+
+
+def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak: Peak, length_ns: int) -> Headline:
+    """Return the worst that happened as the headline, and the rest as its sentence.
+
+    Args:
+        counts: The rows of the whole timeline.
+        incidents: All of the recording.
+        peak: That of the latency.
+        length_ns: From the beginning of the recording to its end.
+    """
+    nouns = {RowKind.FAULTS: "fault", RowKind.ERRORS: "error", RowKind.MEMBERSHIP: "membership change"}
+    counted = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
+    facts = [names_text(counted) if counted else "", "Roles changed" if counts.get(RowKind.ELECTIONS) else ""]
+    text, lasted, cause = _worst(incidents)
+    text = text or (peak.text if peak.is_spike else next(filter(None, facts), "No incident was recorded"))
+    rest = [f"{fact}." for fact in (cause, *facts, peak.text) if fact and fact != text]
+    return Headline(text, f"{lasted}in {age_text(length_ns)}", " ".join([*rest, _HINT]))
+
+
+def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:
+    """Return a headline, the length of the outages, and the most severe and longest incident; "" for what is missing."""
+    worst = max(incidents, key=lambda known: (known.severity, known.active_ns - known.since_ns), default=None)
+    outages = [outage for incident in incidents for outage in incident.outages if outage.is_certain]
+    if worst is None or (worst.severity < Severity.WARNING and not outages):
+        return "", "", ""
+    title = as_sentence(worst.title.past, *worst.nodes).removesuffix(".")
+    total_ns = sum(outage.shortest_ns for outage in outages)
+    if total_ns < NOTICEABLE_S * NS or (worst.severity is Severity.CRITICAL and not worst.outages):
+        return title, "", title
+    times = "once" if len(outages) == 1 else count_text(len(outages), "time")
+    return f"Writes were stopped {times}", f"for at least {duration_text(total_ns)}, ", title

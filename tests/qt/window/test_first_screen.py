@@ -1,0 +1,155 @@
+"""What a user sees and hears: nothing is cut, the latency has the room, and a recording says what happened."""
+
+from collections.abc import Iterator
+from itertools import combinations
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from PySide6.QtCore import QPoint, QRect
+from PySide6.QtWidgets import QAbstractButton, QApplication, QLabel, QWidget
+
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.qt.style import measures
+from helios_desktop.qt.widgets import announcements
+from helios_desktop.qt.widgets.labels import ElidedLabel
+from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, latency_report, run
+from tests.support.fakes import FakeCluster, show
+from tests.support.helios_days import Mood, record_days
+from tests.support.waiting import until
+
+
+@pytest.fixture(params=[1.0, 1.5])
+def font_scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setattr(measures, "text_scale", lambda: request.param)
+    measure_text.cache_clear()
+    yield
+    measure_text.cache_clear()
+
+
+def settle(window: MainWindow) -> None:
+    for _level in range(4):
+        window.pacer.refresh()
+        drawn(window.panels.charts)
+        QApplication.sendPostedEvents()
+
+
+def flaws(part: QWidget) -> Iterator[str]:
+    """Yield the texts that are cut or covered. Captions may end with an ellipsis."""
+    for button in part.findChildren(QAbstractButton):
+        if button.isVisible() and button.text() and button.width() < button.minimumSizeHint().width():
+            yield f"cut: {button.text()}"
+    labels = [label for label in part.findChildren(QLabel) if label.isVisible() and label.text()]
+    places = {label: QRect(label.mapTo(part, QPoint()), label.size()) for label in labels}
+    for label, place in places.items():
+        needed = label.fontMetrics().size(0, label.text())
+        is_narrow = label.width() < needed.width() - 1 and not (label.wordWrap() or isinstance(label, ElidedLabel))
+        if is_narrow or label.height() < label.fontMetrics().height() or not part.rect().contains(place):
+            yield f"cut: {label.text()}"
+    yield from (f"{a.text()} covers {b.text()}" for a, b in combinations(labels, 2) if places[a].intersects(places[b]))
+
+
+def texts(card: QAbstractButton) -> list[str]:
+    return [" ".join(label.text().split()) for label in card.findChildren(QLabel) if label.isVisible() and label.text()]
+
+
+def cluster_of(count: int, commit: int) -> FakeCluster:
+    fake, nodes = FakeCluster(), [f"node{number}" for number in range(1, count + 1)]
+    for node in nodes:
+        status = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 4, "leader": "node1"}
+        peers = [other for other in nodes if other != node]
+        fake.phase(node, Phase.LIVE)
+        fake.frame(node, "status", status | {"commit_index": commit, "last_applied": commit - 1, "peers": peers})
+    latency_report(fake, 4.0)
+    fake.tick()
+    return fake
+
+
+@pytest.mark.usefixtures("font_scale")
+@pytest.mark.parametrize("count", [3, *(pytest.param(count, marks=pytest.mark.slow) for count in (1, 5, 9))])
+async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: int) -> None:
+    panels = window.panels
+    show(window.view, cluster_of(count, 9_876_543_210).monitor)
+    for width, node in ((width, node) for width in (1_024, 1_280, 1_920) for node in (None, "node1")):
+        window.resize(width, 900)
+        window.view.open_node(node)
+        settle(window)
+        parts = (
+            *panels.nodes.cards.values(),
+            *map(panels.charts.labels.title_of, panels.charts.graphs),
+            panels.timeline.header,
+            panels.header,
+        )
+        assert [flaw for part in parts for flaw in flaws(part)] == [], (width, node)
+    user.click(panels.header.subscriptions)
+    assert list(flaws(panels.header.subscriptions.popover)) == []
+    user.press(panels.header.subscriptions.popover, "Esc")
+
+
+async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window: MainWindow) -> None:
+    window.resize(1_280, 800)
+    show(window.view, cluster_of(3, 482).monitor)
+    settle(window)
+    card, charts = window.panels.nodes.cards["node1"], window.panels.charts
+    assert " ".join(texts(card)) == "node1 Leader Term 4 Commit 482 Applied 481 Lag 1 Uptime — Last snapshot —"
+    before = charts.mapTo(window, QPoint()), charts.drawn[0].area
+    assert before[1].height() >= 180
+    window.show_error("A notice moves nothing.")
+    settle(window)
+    assert (charts.mapTo(window, QPoint()), charts.drawn[0].area) == before
+    user.click(card)
+    settle(window)
+    assert charts.drawn[0].area.width() >= 500
+    assert ("Commit" in texts(card), "Last snapshot" in texts(card)) == (True, False)
+
+
+async def test_a_change_is_announced_once(
+    window: MainWindow, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run(live, 10)
+    show(window.view, live.monitor)
+    said: list[str] = []
+    monkeypatch.setattr(
+        announcements, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+    )
+    window.panels.banner.confirm("3 rows were saved.")
+    for _second in range(3):
+        run(live, 1)
+        window.pacer.refresh()
+    assert said == ["3 rows were saved."]
+    for node in ("node2", "node1", "node3"):
+        live.status(node, leader="node2", term=9, commit=10**6)
+    window.pacer.refresh()
+    window.pacer.refresh()
+    assert ["node2 is leader" in text for text in said] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("mood", "headline"),
+    [
+        ("calm", "No incident was recorded"),
+        ("errors", "89 errors"),
+        ("elections", "Leadership was unstable (4 elections)"),
+    ],
+)
+async def test_recording_opens_whole_and_a_click_selects_a_time(
+    window: MainWindow, tmp_path: Path, mood: Mood, headline: str
+) -> None:
+    await record_days(tmp_path / "night", 1_700_000_000, 90, lambda _second: mood)
+    replay, _warning = await Opener(tmp_path).open(tmp_path / "night", 0)
+    navigator, header, charts = window.view.navigator, window.panels.header, window.panels.charts
+    charts.range.follow(30)
+    navigator.open_file(replay)
+    navigator.select_time(None)
+    await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
+    assert (" ".join(header.headline.text.split()), charts.range.is_whole) == (headline, True)
+    user.click(charts, drawn(charts).drawn[0].area.center().toPoint())
+    await until(lambda: replay.now_ns() == navigator.selected_ns)
+    assert 400 <= (window.view.state.nodes["node1"].commit_index or 0) <= 550
+    assert ("Latency peaked" in header.headline.sentence, charts.range.is_whole) == (False, True)
+    user.press(window, "Esc")
+    await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
