@@ -26,7 +26,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_gateway.backend import Extras, Stream, StreamMessage
 from helios_gateway.config.schema import ClusterSettings
-from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
@@ -248,6 +248,8 @@ def simulate(settings: ClusterSettings) -> WatchedSimulation:
     """Return the cluster that the configuration describes."""
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     # The port serves node1, and only a leader has latencies to show.
-    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1")
+    simulation = Simulation(
+        seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
+    )
     description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
     return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)

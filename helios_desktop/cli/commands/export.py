@@ -2,8 +2,8 @@
 
 import sys
 import tempfile
-from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
@@ -16,7 +16,8 @@ from msgspec.structs import replace
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import warn_of_unknown_types
-from helios_desktop.cli.exit_codes import ExitCode, StopReason
+from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
+from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import record_live
 from helios_desktop.cli.output import print_message, run_job
@@ -61,6 +62,7 @@ class ExportOptions:
     zone:  the time zone; None means local time
     has_periodic: `export` includes periodic messages. It does anyway if `types` names them, and as raw frames
     kinds, typed: what the chips and the filter of the timeline would select
+    reanalyzes: the events of a recording are derived again, by the current rules
     """
 
     path: Path
@@ -71,6 +73,7 @@ class ExportOptions:
     has_periodic: bool = False
     kinds: frozenset[RowKind] = frozenset()
     typed: EventFilter = EVERYTHING
+    reanalyzes: bool = False
 
 
 export_options: Final = shared.combined(
@@ -80,6 +83,7 @@ export_options: Final = shared.combined(
         time_options.utc("Times in UTC instead of local time."),
         shared.types,
         time_options.since_until,
+        reanalyze_option,
     ]
 )
 
@@ -111,7 +115,7 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
     type=click.Choice([*(kind.value for kind in RowKind), "all"]),
     callback=_read_kinds,
     help=f"Only rows of this kind; can be repeated: {', '.join(RowKind)} or all. "
-    "Default: all but periodic and steps; for frames, all.",
+    "Default: all but periodic and steps (minor events); for frames, all.",
 )
 @click.option(
     "--text", "typed", metavar="TEXT", callback=_read_filter, help="Only rows that the timeline's filter finds with it."
@@ -134,14 +138,23 @@ async def command(
         return await export(opened, options, chosen, now_ns=make_clock(), err=sys.stderr)
 
 
-def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
-    """Open the recording or the live cluster. Raises `click.UsageError` if the times do not fit it."""
+@asynccontextmanager
+async def open_source(source: GivenSource, options: ExportOptions) -> AsyncIterator[Path | LiveCluster]:
+    """Open the recording or the live cluster. Raises `click.UsageError` if the options do not fit it."""
+    source.check_reanalyze(reanalyzes=options.reanalyzes)
     source.check_times(options.bounds, options.for_s)
-    if source.recording is not None:
-        return nullcontext(source.recording)
-    if options.for_s is None and options.bounds.since is None:
-        raise click.UsageError("--for is required with a live cluster that has no history, for example --for 60.")
-    return open_cluster(source, since=options.bounds.since, zone=options.zone)
+    if source.recording is None:
+        if options.for_s is None and options.bounds.since is None:
+            raise click.UsageError("--for is required with a live cluster that has no history, for example --for 60.")
+        async with open_cluster(source, since=options.bounds.since, zone=options.zone) as cluster:
+            yield cluster
+        return
+    if options.reanalyzes:  # that can take minutes, and afterwards only the copy is known
+        check_new_file(options.path, overwrites=True)
+        if options.path.resolve() == source.recording.resolve():
+            raise CommandError(ExitCode.FAILURE, f"{source.recording} is the recording. Choose another name for --out.")
+    async with judged_recording(source.recording, reanalyzes=options.reanalyzes) as path:
+        yield path
 
 
 async def export(

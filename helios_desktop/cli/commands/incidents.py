@@ -139,7 +139,7 @@ async def incidents_of_recording(
         if rows := all_incident_rows(path, within):
             return rows, None, warnings
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
-            curves = checked_curves(recorded.span)
+            curves = checked_curves(recorded.span, recorded.summary.end.source)
             recorded.fill(curves, job)
             return [], what_was_checked(recorded.summary, curves), warnings
 

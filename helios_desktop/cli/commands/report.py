@@ -6,11 +6,8 @@ from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.commands.export import ExportOptions, export_options, open_source, write_file
-from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.recordings import check_new_file
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
@@ -21,24 +18,13 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 
 @shared.command("report")
 @export_options
-@reanalyze_option
 @source_argument
-async def command(
-    *, source: GivenSource, since: Instant | None, until: Instant | None, reanalyzes: bool, **values: Any
-) -> int:
+async def command(*, source: GivenSource, since: Instant | None, until: Instant | None, **values: Any) -> int:
     """Save an incident report of a recording or a cluster as HTML."""
     source, bounds = source.with_history(TimeRange(since, until), values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
-    source.check_reanalyze(reanalyzes=reanalyzes)
     async with open_source(source, options) as opened:
-        if not isinstance(opened, Path):
-            return await report(opened, options, err=sys.stderr)
-        if reanalyzes:  # that can take minutes, and afterwards only the copy is known
-            check_new_file(options.path, overwrites=True)
-            if options.path.resolve() == opened.resolve():
-                raise CommandError(ExitCode.FAILURE, f"{opened} is the recording. Choose another name for --out.")
-        async with judged_recording(opened, reanalyzes=reanalyzes) as path:
-            return await report(path, options, err=sys.stderr)
+        return await report(opened, options, err=sys.stderr)
 
 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:

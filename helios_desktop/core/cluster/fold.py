@@ -5,7 +5,7 @@ Whatever its source, an observation passes these stages, in this order:
 1. read it into the report of its member              the `Reader` of its source
 2. limit its lists, and make its names safe           `ingest/limits.py`
 3. count it, and find gaps in the messages            `ingest/connection_stats.py`
-4. infer events from what changed in the report       `ingest/inferred_events.py`
+4. infer events from what changed in the report       `ingest/inferred_events.py`, `ingest/latency_rises.py`
 5. deduplicate events that were reported twice        `ingest/duplicates.py`
 6. update the one view of the cluster                 `view.py`
 7. find what has changed since the last run           `continuation.py`
@@ -35,6 +35,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
 )
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported, sample_resting
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
+from helios_desktop.core.cluster.ingest.latency_rises import end_unreported_rises, track_rises
 from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
@@ -108,12 +109,13 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     reading = _read(state, before, observation)
     reading = limit_reading(before.report, reading)
     update = _count(state, before, reading, change, observation)
+    update, rises = _find_rises(update)
     state, gap_events = _find_gaps(update)
     inferred = _infer_events(update)
     received, completed, missing = _deduplicate(update)
     state, view_events = compare_with_last_run(*_update_view(state, update), observation)
 
-    events = [*received, *gap_events, *inferred, *completed, *view_events]
+    events = [*received, *gap_events, *inferred, *rises, *completed, *view_events]
     return _remember(state, _timed(state, events), before.name, missing)
 
 
@@ -144,11 +146,20 @@ def _count(
     if other_cluster is not before.other_cluster:
         after = replace(after, other_cluster=other_cluster)
     if before.report.status is not None and after.node not in (None, before.node) and after.capabilities.has_topics:
-        after = replace(after, is_balanced=True, commit_sample=None, counter_samples={}, interval_means={})
+        after = replace(
+            after, is_balanced=True, commit_sample=None, counter_samples={}, interval_means={}, latency_levels={}
+        )
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
     return _Update(state, before, after, reading, change, observation)
+
+
+def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:
+    if update.after.report.latency is update.before.report.latency:
+        return update, []
+    after, events = track_rises(update.after, update.observation)
+    return update._replace(after=after), events
 
 
 def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
@@ -370,7 +381,8 @@ def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     suspended = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
     events = [event for event in (inferred_events.clock_changed(observation), suspended) if event is not None]
     for name, before in state.observers.items():
-        after = sample_resting(apply_tick(before, now_ns), now_ns)
+        after, ended = end_unreported_rises(sample_resting(apply_tick(before, now_ns), now_ns), observation)
+        events += ended
         if after is before:
             continue
         changed[name] = after

@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec import Struct, field
 
-from helios_desktop.core.model.event import Event, Gap
+from helios_desktop.core.model.event import Event, Gap, LatencyRise
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
@@ -171,11 +171,27 @@ class IntervalMean(Struct, frozen=True, gc=False):
     fits:    pairs of messages in a row that can be totals; negative after one that cannot
     digits:  the most digits after the point that an average had
     mean_ms: of the RPCs between the last two counts; None unless it is proved
+    earlier: the count and the average in milliseconds of the earlier of the two messages that give `mean_ms`
     """
 
     fits: int = 0
     digits: int = 0
     mean_ms: float | None = None
+    earlier: tuple[int, float] | None = None
+
+
+class LatencyLevel(Struct, frozen=True, gc=False):
+    """What is usual for one kind of RPC.
+
+    Attributes:
+        usual_ms: The last values outside of rises, oldest first.
+        rise: The rise that lasts, if any.
+        last_ns: When the last value arrived.
+    """
+
+    usual_ms: tuple[float, ...] = ()
+    rise: LatencyRise | None = None
+    last_ns: int = 0
 
 
 class ObserverState(Struct, frozen=True, gc=False):
@@ -204,6 +220,10 @@ class ObserverState(Struct, frozen=True, gc=False):
     """The last sample of each counter among the custom metrics, by name."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
     """For each kind of RPC whose last latency has no percentiles."""
+    latency_levels: Mapping[str, LatencyLevel] = MappingProxyType({})
+    """For each kind of RPC, unless the server reports on each follower."""
+    not_understood: Sourced[str] | None = None
+    """The beginning of the last message that was not understood, and the reason as a phrase."""
 
     connection: ConnectionState = ConnectionState()
     traffic: Traffic = Traffic()

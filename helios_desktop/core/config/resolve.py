@@ -202,7 +202,7 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
     if saved_cluster is None and not _looks_like_address(name):
         names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
         existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
-        hint = f"For a host, add a scheme: http://{name}:8080 for a gateway or a recorder, or ssh://{name} for etcd."
+        hint = f"For a host, add a scheme: http://{name}:8080 or ssh://{name}."
         raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
     try:
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))

@@ -4,7 +4,7 @@ import csv
 import io
 import re
 from collections.abc import Iterable
-from datetime import tzinfo
+from datetime import datetime, timedelta, timezone, tzinfo
 from typing import Final
 
 import msgspec
@@ -13,6 +13,7 @@ from helios_desktop.core.export.event_json import event_data, is_derived, row_da
 from helios_desktop.core.model.change_text import subject_of
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment, plain_numbers
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import Row
 
 BYTE_ORDER_MARK: Final = "\ufeff"
@@ -45,6 +46,8 @@ CSV_COLUMNS: Final = (
     "derived",
     "data",
     "extra",
+    "duration_s",
+    "time_zone",
 )
 
 
@@ -53,19 +56,26 @@ def csv_header() -> str:
     return table_line(CSV_COLUMNS)
 
 
-def table_cells(row: Row, event: Event | None, zone: tzinfo | None) -> tuple[str, str, str, str, str]:
-    """Return the time by our clock, the severity, whom the row is about, its sentence and its duration."""
+def spreadsheet_time(at: datetime) -> str:
+    """Return a time in the form that spreadsheets can calculate with, which has no UTC offset."""
+    return at.replace(tzinfo=None).isoformat(" ", "milliseconds")
+
+
+def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
+    """Return whom a row is about: its nodes, or else the server that sent its event, or else "cluster"."""
     server = "" if event is None or event.is_derived else subject_of(event)
-    time, about = moment(row.at_ns, zone).isoformat(" ", "milliseconds"), ", ".join(row.nodes) or server or "cluster"
-    return time, row.severity.name.lower(), about, plain_numbers(row.text), plain_numbers(row.duration)
+    return row.nodes or (server or "cluster",)
 
 
 def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     """Return the cells of `CSV_COLUMNS` as a line. A `zone` of None is local time."""
-    time, severity, about, text, duration = table_cells(row, event, zone)
+    at, about = moment(row.at_ns, zone), ", ".join(subjects_of(row, event))
     data, extra = (row_data(row), {}) if event is None else event_data(event)
+    texts = map(_as_text, (about, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer))
     details = _as_json(is_derived(row, event)), _as_json(data), _as_json(extra) if extra else ""
-    return table_line((time, severity, *map(_as_text, (about, row.type, text, duration, row.observer)), *details))
+    duration_s = "" if row.duration_ns is None else round(row.duration_ns / NS, 3)
+    offset = str(timezone(at.utcoffset() or timedelta()))
+    return table_line((spreadsheet_time(at), row.severity.name.lower(), *texts, *details, duration_s, offset))
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:

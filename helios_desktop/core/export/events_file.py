@@ -78,6 +78,12 @@ def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list
         return list(islice(request.format.lines(reader, request.zone), limit))
 
 
+def read_header(source: EventSource, request: ExportRequest) -> str:
+    """Return the lines above those of `first_lines`. Call it in a thread. Raises `ExportError`."""
+    with _open_source(source, request.query) as reader:
+        return request.format.header(read_meta(reader, exported_at_ns=request.exported_at_ns), request.zone)
+
+
 def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
     """Return how many rows each query selects. Call it in a thread. Raises `ExportError`."""
     with _open_source(source, Query()) as reader:
@@ -108,7 +114,7 @@ def write_export(
             header = json_line(meta_record(meta, counts, file_format=file_format, has_events=file_format.has_rows))
         else:
             total = reader.count(reader.query)
-            header = (BYTE_ORDER_MARK if file_format is Format.CSV else "") + file_format.header
+            header = (BYTE_ORDER_MARK if file_format is Format.CSV else "") + file_format.header(meta, request.zone)
         try:
             with AtomicFile(path) as target:
                 target.write(header)

@@ -9,10 +9,12 @@ from typing import Any, Final, Self
 
 import msgspec
 
-from helios_desktop.core.export.csv_columns import csv_header, csv_line, table_cells
+from helios_desktop.core.export.csv_columns import csv_header, csv_line
 from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.event_source import SourceReader
-from helios_desktop.core.model.event import Event, one_line
+from helios_desktop.core.export.markdown import markdown_header, markdown_lines
+from helios_desktop.core.export.meta import ExportMeta
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, Observation
@@ -21,12 +23,8 @@ from helios_desktop.core.timeline.row import Row
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
 """Yields the lines of a file below its header. A zone of None is local time."""
+Header = Callable[[ExportMeta, tzinfo | None], str]
 
-_MARKDOWN_HEADER: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
-_MARKUP: Final = re.compile(r"[\\`*_\[\]<>|~&]")
-_WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
-_LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
-"""What tickets and chats make a link of: a URL, a mail address, a mention or a domain."""
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
 _GO_EXPONENT_FROM: Final = 1e21
@@ -41,17 +39,6 @@ def _parse_go_number(text: str) -> float:
 
 
 _decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_parse_go_number).decode
-
-
-def markdown_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
-    """Return a line of the table. Markup and links from a server are inactive."""
-    cells = table_cells(row, event, zone)
-    return "| " + " | ".join(_WORD_OR_SIGN.sub(_inactive, one_line(cell)) for cell in cells) + " |\n"
-
-
-def _inactive(word: re.Match[str]) -> str:
-    # Some renderers look for links after they have removed the backslashes, but none does so in code.
-    return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])
 
 
 def frame_line(observation: Observation) -> str:
@@ -111,24 +98,39 @@ class Format(StrEnum):
 
     label:  its name in the window
     suffix: the extension of the file name, with its dot
-    header: the lines that name the columns; "" if it is not a table
+    header: returns the lines above the rows; "" if it is not a table
     """
 
     label: str
     suffix: str
     description: str
     lines: Writer
-    header: str
+    header: Header
 
-    def __new__(cls, name: str, label: str, suffix: str, description: str, lines: Writer, header: str = "") -> Self:
+    def __new__(
+        cls,
+        name: str,
+        label: str,
+        suffix: str,
+        description: str,
+        lines: Writer,
+        header: Header = lambda _meta, _zone: "",
+    ) -> Self:
         """Declare a format."""
         self = str.__new__(cls, name)
         self._value_ = name
         self.label, self.suffix, self.description, self.lines, self.header = label, suffix, description, lines, header
         return self
 
-    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), csv_header()
-    MARKDOWN = "md", "Markdown", ".md", "a table for a ticket or a chat", _per_row(markdown_line), _MARKDOWN_HEADER
+    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), lambda _meta, _zone: csv_header()
+    MARKDOWN = (
+        "md",
+        "Markdown",
+        ".md",
+        "a table for a ticket or a chat, with repeats grouped",
+        markdown_lines,
+        markdown_header,
+    )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
     LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line)
     FRAMES = (
@@ -141,7 +143,7 @@ class Format(StrEnum):
 
     @property
     def is_json(self) -> bool:
-        """Whether times are always in UTC, and the first line has the metadata. Other formats have no place for it."""
+        """Whether times are always in UTC, and the first line has the metadata."""
         return self.suffix == ".jsonl"
 
     @property

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.export.csv_columns import spreadsheet_time, table_line
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.formatting import TimeStyle, moment, plain_numbers
@@ -21,12 +21,11 @@ def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str
     table = np.full((len(columns), len(times_s)), np.nan)
     for column, samples in zip(table, columns.values(), strict=True):
         np.fmax.at(column, np.searchsorted(times_s, samples.times_s), samples.values)
-    lines = [table_line(map(plain_numbers, ("Time", *columns)), separator)]
+    lines = [table_line(map(plain_numbers, ("Time", *columns, "Time without offset")), separator)]
     for at_s, row in zip(times_s.tolist(), table.T, strict=True):
         check_cancelled()
-        # Each row has its offset, because the clocks can change within the range.
-        at = moment(round(at_s * NS), times).isoformat(" ", "milliseconds")
-        lines.append(
-            separator.join((at, *("" if math.isnan(value) else repr(value) for value in row.tolist()))) + "\r\n"
-        )
+        # The clocks can change within the range, but spreadsheets take a time with an offset for text.
+        at = moment(round(at_s * NS), times)
+        values = ("" if math.isnan(value) else repr(value) for value in row.tolist())
+        lines.append(separator.join((at.isoformat(" ", "milliseconds"), *values, spreadsheet_time(at))) + "\r\n")
     return "".join(lines)

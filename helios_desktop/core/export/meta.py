@@ -41,6 +41,7 @@ class ExportMeta:
     quality:        `merged_quality` since the recording began
     dropped_events: number of older events that are no longer kept
     is_complete:    False if the export ended before the requested time
+    span_ns:        the part of the selected time range that was recorded; None if there is none
     """
 
     cluster: str
@@ -53,6 +54,7 @@ class ExportMeta:
     quality: Mapping[str, object] = field(default_factory=dict)
     dropped_events: int = 0
     is_complete: bool = True
+    span_ns: tuple[int, int] | None = None
 
 
 def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = True) -> ExportMeta:
@@ -77,8 +79,19 @@ def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = 
         quality=merged_quality(states),
         dropped_events=source.dropped,
         is_complete=is_complete,
+        span_ns=_span_ns(opened),
     )
     return meta if reader is None else _add_recording(meta, reader, event_filter)
+
+
+def _span_ns(opened: SourceReader) -> tuple[int, int] | None:
+    chosen, live = opened.query.filter, opened.source.live
+    known_ns = list((opened.reader and opened.reader.span_ns()) or ())
+    if live is not None:
+        known_ns += [live.now_ns, *(event.at_ns for _number, event in live.events[:1])]
+    since_ns = max(min(known_ns, default=LAST), chosen.since_ns or 0)
+    until_ns = min(max(known_ns, default=0), chosen.until_ns or LAST)
+    return (since_ns, until_ns) if since_ns <= until_ns else None
 
 
 def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
@@ -160,14 +173,22 @@ def meta_record(
     }
 
 
+def missing_periods(meta: ExportMeta) -> list[tuple[int, str]]:
+    """Return the beginning of each gap in nanoseconds since the epoch, and a phrase about it, oldest first."""
+    # After a reconnect, the gateway may have sent all that was missed.
+    gaps = [
+        (gap.since_ns, ": ".join(filter(None, (gap.observer, gap.summary("gap")))))
+        for gap in meta.gaps
+        if gap.lost != 0
+    ]
+    return sorted(gaps + [(span.since_ns, span.reason_text) for span in meta.unrecorded])
+
+
 def gap_warning(meta: ExportMeta, zone: Zone) -> str:
     """Return sentences about the data that an export lacks, with the time and reason of the first gap; "" if none."""
     sentences = []
-    # After a reconnect, the gateway may have sent all that was missed.
-    gaps = [(gap.since_ns, gap.summary("gap")) for gap in meta.gaps if gap.lost != 0]
-    gaps += [(span.since_ns, span.reason_text) for span in meta.unrecorded]
-    if gaps:
-        since_ns, reason = min(gaps)
+    if gaps := missing_periods(meta):
+        since_ns, reason = gaps[0]
         first = f"at {date_time_text(since_ns, zone)} ({one_line(reason)})"
         sentences.append(
             f"The export has a gap {first}."
@@ -187,6 +208,7 @@ def _filter_record(query: Query) -> dict[str, object]:
         "types": None if event_filter.types is None else sorted(event_filter.types),
         "hidden_types": sorted(event_filter.hidden_types),
         "text": event_filter.text,
+        "hidden_text": event_filter.hidden_text,
         "pattern": event_filter.pattern,
         "severities": None
         if event_filter.severities is None

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
+from helios_desktop.core.export.event_json import is_derived
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
@@ -140,7 +141,7 @@ def _template_values(
     main = described[0].incident if len(described) == 1 else None
     curves = [Curves(_overlap(description.range_ns, span), description.graphs) for description in descriptions]
     overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
-    measured = [] if summary.incidents else checked_curves(span)
+    measured = [] if summary.incidents else checked_curves(span, summary.end.source)
     recorded.fill(curves + overview + measured, job)
     checked = what_was_checked(summary, measured)
     timeline, within = read_timeline(reader), EventFilter(since_ns=span[0], until_ns=span[1])
@@ -247,7 +248,9 @@ def _counted(count: int, noun: str) -> str:
 def _with_quotes(event: Event) -> Event:
     """Return the event with each of its messages once in `evidence`, and no other text."""
     quotes = dict.fromkeys(map(_shortened, event.evidence or (event.observation,)))
-    return replace(event, observation=replace(event.observation, text=""), evidence=tuple(quotes))
+    return replace(
+        event, observation=replace(event.observation, text=""), evidence=tuple(quotes), is_pushed=not event.is_derived
+    )
 
 
 def _shortened(observation: Observation) -> Observation:
@@ -356,6 +359,7 @@ def _template() -> Template:
     environment.globals.update(
         count_text=count_text,
         duration_text=duration_text,
+        is_derived=is_derived,
         signs=_SIGNS,
         warnings_title=WARNINGS_TITLE,
         fits=lambda name: len(name) <= _NAME_LENGTH,

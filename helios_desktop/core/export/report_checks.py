@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import find_leadership
 from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.history.roles import role_intervals
-from helios_desktop.core.cluster.rules.catalog import GRAPHS, RULES
+from helios_desktop.core.cluster.rules.catalog import GRAPHS, rules_for
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
 from helios_desktop.core.cluster.state import ClusterState
@@ -65,9 +65,9 @@ class Checked:
     lines: Sequence[str]
 
 
-def checked_curves(span: Range) -> list[Curves]:
-    """Return empty curves for each graph that a rule names."""
-    keys = (key for rule in RULES.values() for key in _keys(rule))
+def checked_curves(span: Range, source: str) -> list[Curves]:
+    """Return empty curves for each graph that a rule names for this key of `SOURCES`."""
+    keys = (key for rule in rules_for(source) for key in _keys(rule))
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
@@ -248,7 +248,8 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
     """Return the labels of the rules that need special data and have no graph: those that had it, and the others."""
-    rules = [rule for rule in RULES.values() if rule.can_see is not takes_part and not rule.graphs]
+    known = rules_for(sessions[-1].end.source)
+    rules = [rule for rule in known if rule.can_see is not takes_part and not rule.graphs]
     seen = {
         rule.label
         for facts in _facts_at_ends(sessions)
@@ -256,7 +257,7 @@ def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[
         if all(rule.can_see(facts, node) for node in facts.members)
     }
     # Another rule can find the same fault in other data.
-    covered = {rule.label for rule in RULES.values() if any(key in measured for key in _keys(rule))}
+    covered = {rule.label for rule in known if any(key in measured for key in _keys(rule))}
     unseen = {rule.label for rule in rules} - seen - covered
     return [f"“{label}”" for label in sorted(seen)], [f"“{label}”" for label in sorted(unseen)]
 

@@ -251,13 +251,13 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
     whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
     if whole is None or any(key.kind in ("peer", "rpc") and (_rpc_of(key) or _APPEND_ENTRIES) == rpc for key in keys):
         return _percentile_graph((stored,), statistic)
-    wanted = (statistic, "interval mean") if statistic == "avg" else (statistic,)  # one continues the other
+    wanted = (statistic, "interval mean") if statistic == "avg" else (statistic,)
 
     def lines(known: Collection[SeriesKey], known_state: ClusterState) -> Sequence[GraphLine]:
         found = whole.lines(known, known_state)
         return [line for line in found if line.name in wanted] or found
 
-    caption = f"{rpc}, as the gateway sends it" if statistic in ("min", "max") else whole.caption
+    caption = "as the gateway sends it" if statistic in ("min", "max") else whole.caption
     return replace(whole, lines=lines, caption=caption)
 
 
@@ -377,10 +377,10 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             LATENCIES,
             partial(_range_lines, rpc),
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
-            "While they prove to be totals, the mean between two messages (interval mean) replaces the average.",
-            caption=f"{rpc}, mean between two messages"
+            "While they prove to be totals, the mean between two messages (interval mean) is drawn as well.",
+            caption="avg is a total since the start; interval mean is the mean between two messages"
             if SeriesKey("rpc_range", rpc, "interval mean") in keys
-            else f"{rpc}, as the gateway sends it",
+            else "as the gateway sends it",
             highest="average",
             topic=Topic.LATENCY,
             absence=_latency_absence,
@@ -392,7 +392,12 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 def _range_lines(rpc: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
     wanted = [SeriesKey("rpc_range", rpc, "interval mean"), *(SeriesKey("rpc_range", rpc, s) for s in RANGE_STATS)]
     sender = node_name_of(next(iter(state.observers)), state) if len(state.observers) == 1 else "the leader"
-    return [GraphLine(key.stat, key, is_member=False, sender=sender) for key in wanted if key in keys]
+    has_mean = wanted[0] in keys
+    return [
+        GraphLine(key.stat, key, is_member=False, sender=sender, is_faint=has_mean and key.stat == "avg")
+        for key in wanted
+        if key in keys
+    ]
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:

@@ -41,6 +41,8 @@ from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
 """Beside a line, the pointer shows the value of a sample at most this far away: one and a half status periods."""
+_MIN_USUAL_SAMPLES: Final = 6
+"""Half a minute of statuses. The median of fewer samples says little about what is usual."""
 _POINTER_PX: Final = 3
 """The width within which the pointer finds a spike."""
 
@@ -219,6 +221,12 @@ class GraphRow:
         times_s, values, _breaks_s = next(shown.visible for shown in self.all_lines if shown.line == line)
         return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
 
+    def sent_samples(self, shown: ShownLine) -> Samples:
+        """Return the visible samples of a line, without those that only hold its value until the next message."""
+        times_s, values, breaks_s = shown.visible
+        is_sent = ~np.isin(times_s, _samples_of(self.data, GraphLine("", shown.line.key.held)).times_s)
+        return Samples(times_s[is_sent], values[is_sent], breaks_s)
+
     @property
     def text(self) -> str:
         """The reading, for screen readers."""
@@ -244,7 +252,8 @@ class GraphRow:
             usual = median(
                 evenly_spread(line.samples.values if self.data.focus_s else values)
             )  # a selected spike is not usual
-        return LegendRow(line.line, None, usual, float(values.max()))
+        is_known = len(line.samples.values) >= _MIN_USUAL_SAMPLES
+        return LegendRow(line.line, None, usual if is_known else None, float(values.max()))
 
     def _usual_outside(self, line: ShownLine) -> float:
         """Return the median of the visible values before the focused time, or else after it; NaN without any."""
@@ -388,8 +397,8 @@ class GraphRow:
 
 
 def whose_text(name: str, values: Sequence[float]) -> str:
-    """Return who has the highest of these values: `on node2`, or `each` if they are equal."""
-    return "each" if len(values) > 1 and min(values) == max(values) else f"on {name}"
+    """Return who has the highest of these values: `on node2`, or `on all nodes` if they are equal."""
+    return "on all nodes" if len(values) > 1 and min(values) == max(values) else f"on {name}"
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:

@@ -71,7 +71,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     if not latest:
         at_s, value = max(old)
         age = rough_age_text(data.now_ns - round(at_s * NS))
-        return GraphOverview(text(value), f"{age} ago", sparkline, is_off, is_old=True)
+        return GraphOverview(text(value), f"{age} old", sparkline, is_off, is_old=True)
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1

@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.history.series import (
     new_samples,
     versions,
 )
+from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.samples import Samples
@@ -164,13 +165,25 @@ def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[Se
     return series, room < 0
 
 
-def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> Observation | None:
-    """Return the message that had the sample of this time; None if the file lacks it. Raises as the reader does."""
+def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> tuple[Observation, str] | None:
+    """Find the message behind a sample. Raises as the reader does.
+
+    Args:
+        reader: The journal or recording.
+        key: The series of the sample.
+        at_ns: The time of the sample, in nanoseconds since the epoch.
+
+    Returns:
+        The message, and for an interval mean the calculation, otherwise "". None if the file lacks the message.
+    """
     seq = reader.seq_at(at_ns + SAME_TIME_NS)
     last = reader.observation(seq)
     if last is None or last.received_ns < at_ns - SAME_TIME_NS:
         return None
-    return message_of(position_at(reader, seq, 1).projection.state, key, at_ns)
+    state = position_at(reader, seq, 1).projection.state
+    if (message := message_of(state, key, at_ns)) is None:
+        return None
+    return message, mean_text(state.observers[message.observer], key.name) if key.stat == "interval mean" else ""
 
 
 def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation | None:

@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 _ADDED_WORDS: Final = {
     "snapshot": "took a at in",
     "state_change": "became",
-    "peer_change": "was to from the cluster at a voter",
+    "peer_change": "was to from the cluster address a voter",
     "error": "reported an",
     "node_unreachable": "became stopped responding",
     "node_reachable": "was",
@@ -69,7 +69,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             return f"{subject} lost leadership:", body.reason
         case PeerChange() if body.event_type in _PEER_CHANGES:
             what = f"{body.peer_id or subject} was {body.event_type} {_PEER_CHANGES[body.event_type]}"
-            return what, f"at {body.peer_address}" if body.peer_address else ""
+            return what, f"(address {body.peer_address})" if body.peer_address else ""
         case NodeRestarted():
             # The row has the time of the report that showed it.
             earlier = f"{age_text(body.new_uptime_ns)} earlier, " if body.new_uptime_ns >= 2 * NS else ""

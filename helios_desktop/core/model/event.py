@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity, severity_of
-from helios_desktop.core.model.formatting import age_text, duration_text, plain_numbers
+from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, plain_numbers, two_digits
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
@@ -96,7 +96,7 @@ class Gap(Struct, frozen=True, gc=False):
 
     def summary(self, event_type: str) -> str:
         if event_type == "subscription" and self.topic is not None:
-            return f"You turned {'off' if self.until_ns is None else 'on'} {SUBSCRIPTIONS[self.topic].name}"
+            return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
         length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
         duration = f" for {length}" if length else ""
         if self.cause == "disconnected":
@@ -241,6 +241,44 @@ class ClusterReset(Struct, frozen=True, gc=False):
         return msgspec.structs.asdict(self)
 
 
+class LatencyRise(Struct, frozen=True, gc=False):
+    """`latency_rise` and `latency_rise_ended`: the average latency that a server reports is far above its usual one.
+
+    Attributes:
+        node_id: Who reported it, which need not be who is slow.
+        rpc: The kind of RPC, as the server names it.
+        peak_ms: The highest average so far, or mean between two messages if the averages are totals.
+        usual_ms: The median before the rise.
+        since_ns: When the first high value arrived, in nanoseconds since the epoch.
+        until_ns: When the first usual value arrived, or else the last high one; None while it lasts.
+        is_end_seen: False if the reports ended while the latency was high.
+    """
+
+    node_id: str
+    rpc: str
+    peak_ms: float
+    usual_ms: float
+    since_ns: int
+    until_ns: int | None = None
+    is_end_seen: bool = False
+
+    def summary(self, _event_type: str) -> str:
+        what = f"Latency of {self.rpc} on {self.node_id}"
+        if self.until_ns is None:
+            return f"{what} rose to {latency_text(self.peak_ms)} (usually {latency_text(two_digits(self.usual_ms))})"
+        return f"{what} {'fell again' if self.is_end_seen else 'is no longer reported'}"
+
+    def record(self) -> dict[str, object]:
+        return {
+            "node_id": self.node_id,
+            "rpc": self.rpc,
+            "peak_ms": self.peak_ms,
+            "usual_ms": self.usual_ms,
+            "since": timestamp_or_none(self.since_ns),
+            "until": timestamp_or_none(self.until_ns),
+        }
+
+
 class MonitorSuspended(Struct, frozen=True, gc=False):
     """`monitor_suspended`: ticks are missing, because this machine was asleep or the program was frozen."""
 
@@ -265,6 +303,7 @@ Fact = (
     | NodeRestarted
     | NodeCrashed
     | ClusterReset
+    | LatencyRise
     | Incident
     | MonitorSuspended
     | ClockChange

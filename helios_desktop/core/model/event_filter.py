@@ -37,6 +37,7 @@ class EventFilter(Struct, frozen=True):
     types:        None for all
     hidden_types: excluded even if they are in `types`
     text:         words that must each be the beginning of a word in the row or in its raw text; "" for all events
+    hidden_text:  words of which the row must have none. Its raw text may have them
     pattern:      a regular expression that must match the row; "" for all events. Case does not matter in either
     severities:   None for all
     nodes:        the nodes that events are about; observers: the gateways that reported them; None for all
@@ -55,6 +56,7 @@ class EventFilter(Struct, frozen=True):
     pattern: str = ""
     since_ns: int | None = None
     until_ns: int | None = None
+    hidden_text: str = ""
 
     def matches_names(self, node: str, observer: str) -> bool:
         """Return whether an event about this node, reported by this gateway, matches the conditions for these two."""
@@ -125,12 +127,13 @@ class TextMatcher:
     def __init__(self, event_filter: EventFilter) -> None:
         self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(event_filter.text))
         self._spaced = [list(map(_spaced_phrase, alternatives)) for alternatives in self._phrases]
+        self._hidden = list(map(_spaced_phrase, phrases(event_filter.hidden_text)))
         self._pattern = _compile(event_filter.pattern) if event_filter.pattern else None
 
     @property
     def is_empty(self) -> bool:
         """Whether there is neither a text nor a pattern."""
-        return not self._phrases and self._pattern is None
+        return not (self._phrases or self._hidden) and self._pattern is None
 
     def _may_match(self, text: str) -> bool:
         """Return False if some searched word is nowhere in the text. This is faster than splitting it into words."""
@@ -151,6 +154,8 @@ class TextMatcher:
     def matches_tokens(self, row: str, spaced: str) -> bool:
         """Like `matches`, for a row whose `spaced_tokens` are known."""
         if not all(any(phrase in spaced for phrase in alternatives) for alternatives in self._spaced):
+            return False
+        if any(phrase in spaced_tokens(row) for phrase in self._hidden):
             return False
         if self._pattern is None:
             return True

@@ -299,7 +299,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "incident": EventType(
         Severity.WARNING,
-        "Something needs attention, but no outage has been seen so far. The events around this time belong to it. "
+        "Something needs attention, but no outage has been seen so far. Events close in time belong to it. "
         "If a member is lost, bring it back soon: the cluster tolerates one less failure until then.",
         synonyms="problem trouble failure partition stopped frozen flapping",
     ),
@@ -329,6 +329,15 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "At startup the gateway found that the last run had not shut down cleanly; when it crashed is unknown. "
         "Check the last lines that {node} logged before this start, and the system log for an out-of-memory kill.",
         synonyms="down dead killed",
+    ),
+    "latency_rise": EventType(
+        Severity.NOTICE,
+        "The latency that {node} reports is at least ten times its usual value, and at least 50 ms. "
+        "The message does not say which node is slow. Check the network and the disks at {at}.",
+        synonyms="slow spike",
+    ),
+    "latency_rise_ended": EventType(
+        Severity.INFO, "The latency that {node} reports has fallen again, or its reports have ended."
     ),
     "cluster_reset": EventType(
         Severity.WARNING,

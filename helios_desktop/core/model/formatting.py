@@ -252,7 +252,7 @@ def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
     return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
-def row_time_text(at_ns: int, now_ns: int, style: TimeStyle, *, digits: int = 0) -> str:
+def row_time_text(at_ns: int, now_ns: int, style: Zone, *, digits: int = 0) -> str:
     """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age."""
     if style is TimeStyle.RELATIVE:
         return age_text(now_ns - at_ns)

@@ -5,7 +5,7 @@ These are faults and outages, periods without data, the start, and the events th
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import accumulate, chain, groupby
 from typing import Final
 
@@ -22,6 +22,7 @@ from helios_desktop.core.model.event import (
     Event,
     Fact,
     Gap,
+    LatencyRise,
     LeaderChange,
     MonitorSuspended,
     NodeReach,
@@ -36,12 +37,12 @@ from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.timeline.faults import rows_of_incident
+from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 
 CONTEXT_TYPES: Final = frozenset(
     {"leader_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
-    | {"connection_failed", "monitor_suspended", "subscription"}
+    | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
 """The events whose rows are made here."""
 _SAME_TIME_NS: Final = 12 * NS
@@ -110,6 +111,11 @@ class Context:
         self._settled: list[Row] = []
         self._settled_for: object = None
 
+    @property
+    def reported_wins(self) -> Collection[int]:
+        """The numbers of the events in which a node itself reported that it became leader."""
+        return self._elected.keys()
+
     def add(self, number: int, event: Event) -> None:
         """Take note of an event, if it matters here. Incidents from before the first event have the number -1."""
         body = event.body
@@ -151,7 +157,12 @@ class Context:
     def rows(self, live: ClusterState | None, now_ns: int) -> list[Row]:
         """Return the rows, in no order. Unless something has changed, only those that last are made again."""
         lasting = [row for known in open_rows(live, now_ns) for row in rows_of_incident(known)] if live else []
-        shape = self.first_ns, live and live.blind_spans, [(row.key, row.at_ns, row.is_lasting) for row in lasting]
+        shape = (
+            self.first_ns,
+            live and live.blind_spans,
+            _rising(live),
+            [(row.key, row.at_ns, row.is_lasting) for row in lasting],
+        )
         if shape != self._settled_for:
             self._settled, self._settled_for = list(self._settle(live, lasting)), shape
         return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled] + lasting
@@ -185,6 +196,7 @@ class Context:
             and not explained.cover("", (since_ns, until_ns or _NO_END))
         )
         yield from gaps
+        changed |= {row.key: row for row in _latency_rises(events, _rising(live))}
         is_redundant = self._is_redundant(events, faults, _Periods(("", _period(row)) for row in (*silent, *gaps)))
         for row, body in events:
             if row.key not in changed:
@@ -210,7 +222,7 @@ class Context:
                 case Gap(cause=cause):
                     return cause != "lost"
                 case _:
-                    return isinstance(body, ConnectionEvent)
+                    return isinstance(body, ConnectionEvent | LatencyRise)
 
         return is_redundant
 
@@ -273,6 +285,29 @@ def _leaves_nobody(row: Row) -> bool:
     return bool(fault and fault.cause == "stopped" and not fault.is_probable and votes and not votes.left)
 
 
+def _rising(live: ClusterState | None) -> list[LatencyRise]:
+    observers = live.observers.values() if live else ()
+    return [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+
+
+def _latency_rises(events: Iterable[tuple[Row, Fact]], lasting: Collection[LatencyRise]) -> Iterator[Row]:
+    """Yield one row per rise. It has the event of the peak, so that it leads to the message with that figure."""
+    peaks: dict[object, Row] = {}
+    latest: dict[object, LatencyRise] = {}
+    for row, body in events:
+        if isinstance(body, LatencyRise):
+            key = row.observer, body.rpc, body.since_ns
+            latest[key] = body
+            if body.until_ns is None:
+                peaks[key] = row
+    for name, peak in peaks.items():
+        rise = latest[name]
+        row = _with_end(replace(peak, at_ns=rise.since_ns, is_lasting=rise in lasting), rise.until_ns or peak.at_ns)
+        if not (rise.is_end_seen or row.is_lasting):
+            row = replace(row, rest=END_UNKNOWN, duration=row.duration and f"> {row.duration}")
+        yield row
+
+
 def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
     """Yield one row for the subscriptions that the user turned off or on together."""
     switched: dict[tuple[str, int], tuple[Row, list[str]]] = {}
@@ -281,5 +316,5 @@ def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
             key = "off" if body.until_ns is None else "on", row.at_ns
             switched.setdefault(key, (row, []))[1].append(SUBSCRIPTIONS[body.topic].name)
     for (word, _at_ns), (row, names) in switched.items():
-        what = "all subscriptions" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
-        yield replace(row, subject=f"You turned {word} {what}.", nodes=())
+        what = "all" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
+        yield replace(row, subject=f"Subscription{'s' if names[1:] else ''} turned {word}: {what}.", nodes=())

@@ -12,11 +12,11 @@ from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
-from helios_desktop.core.model.incident import Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage, nodes_of
 from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.timeline.row import Row, RowKind
 
-_END_UNKNOWN: Final = "Its end was not recorded."
+END_UNKNOWN: Final = "Its end was not recorded."
 
 
 def rows_of_incident(known: IncidentRow) -> Iterator[Row]:
@@ -28,7 +28,7 @@ def rows_of_incident(known: IncidentRow) -> Iterator[Row]:
         repeats[fault.cause, fault.node] += 1
         key = f"fault {name} {fault.cause} {fault.node} {repeats[fault.cause, fault.node]}"
         is_cut_off = recorded.until_ns is None and not known.is_open and _has_end(fault)
-        rest = _END_UNKNOWN if is_cut_off else "" if shown.outages or _is_effect(fault) else known.writes
+        rest = END_UNKNOWN if is_cut_off else "" if shown.outages or _is_effect(fault) else known.writes
         yield _fault_row(key, fault, known, rest)
     for place, outage in enumerate(shown.outages):
         yield _outage_row(f"outage {name} {place}", outage, known, shown.faults)
@@ -54,8 +54,16 @@ def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
         duration=sign + length_text(fault.since_ns, until_ns) if has_duration and until_ns > fault.since_ns else "",
         duration_ns=max(0, until_ns - fault.since_ns),
         is_lasting=is_lasting,
+        back_ns=fault.until_ns if _came_back(fault, known.incident) else None,
         incident=known.incident,
         fault=fault,
+    )
+
+
+def _came_back(fault: Fault, incident: Incident) -> bool:
+    has_ended = fault.is_end_seen and fault.ending in {Ending.RECOVERED, Ending.RESTARTED}
+    return has_ended and any(
+        span.is_lost and (span.node, span.cause) == (fault.node, fault.cause) for span in incident.spans
     )
 
 

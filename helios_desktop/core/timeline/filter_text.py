@@ -1,6 +1,6 @@
 """Parses, formats and completes the text of the timeline's filter.
 
-An example: `node:node3 type:leader_change -source:node1 election`.
+An example: `node:node3 type:leader_change -source:node1 election -snapshot`.
 """
 
 import re
@@ -19,6 +19,7 @@ _TOKEN: Final = re.compile(
     rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
     r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
     r'|"(?P<quoted>(?:[^"\\]|\\.)*)"?(?!\S)'
+    r'|-(?P<hidden>"[^"]+"(?!\S)|\S+)'
     r"|(?P<word>\S+)",
     re.DOTALL,
 )
@@ -33,12 +34,15 @@ class FilterTextError(ValueError):
 def parse_filter(text: str) -> EventFilter:
     """Return what the text selects. Raises `FilterTextError`, and `PatternError` for an invalid regular expression."""
     words: list[str] = []
+    hidden: list[str] = []
     pattern = ""
     names: dict[tuple[str, bool], frozenset[str]] = {}
     times: dict[str, int] = {}
     for token in _TOKEN.finditer(text):
         if token["pattern"] is not None:
             pattern = token["pattern"].replace(r"\/", "/")
+        elif token["hidden"] is not None:
+            hidden.append("-".join(token["hidden"].split()))  # joined words must follow each other
         elif token["key"] is None:
             words.append(token["word"] if token["quoted"] is None else _unquoted(f'"{token["quoted"]}"'))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
@@ -55,6 +59,7 @@ def parse_filter(text: str) -> EventFilter:
         types=names.get(("type", False)),
         hidden_types=names.get(("type", True), frozenset()),
         text=" ".join(" ".join(words).split()),
+        hidden_text=" ".join(hidden),
         severities=severities,
         nodes=names.get(("node", False)),
         hidden_nodes=names.get(("node", True), frozenset()),
@@ -86,6 +91,7 @@ def filter_text(event_filter: EventFilter) -> str:
             digits = next(digits for digits in (0, 3, 6, 9) if at_ns % 10 ** (9 - digits) == 0)
             parts.append(f"{key}:{format_timestamp(at_ns, digits)}")
     parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
+    parts += [f"-{word}" for word in event_filter.hidden_text.split()]
     if event_filter.pattern:
         parts.append(
             "/" + re.sub(r"\\.|/", lambda found: r"\/" if found[0] == "/" else found[0], event_filter.pattern) + "/"

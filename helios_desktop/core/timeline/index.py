@@ -117,6 +117,11 @@ class EventIndex:
         codes = self._entries[_KIND, places][self._entries[_MATCH, places] == _YES]
         return Counter(dict(zip(_KINDS, np.bincount(codes).tolist(), strict=False)))
 
+    def count_among(self, numbers: Collection[int], kind: RowKind, chosen: EventFilter) -> int:
+        """Return how many of the events with these numbers have a matching row of this kind."""
+        self.counts({kind}, chosen)  # decides which of them match
+        return int(np.isin(self._entries[_NUMBER, self._places({kind}, chosen)], list(numbers)).sum())
+
     def _read(self, places: npt.NDArray[np.intp]) -> None:
         """Make the rows of these entries, and find out whether they match, unless both are known."""
         if len(self._rows) >= _MAX_CACHED_ROWS:
@@ -160,7 +165,7 @@ class EventIndex:
             possible = [head[1] for head in heads if chosen.matches_type(head[2]) and chosen.matches_names(*head[4:])]
             certain = possible if matcher.is_empty else events_with_words(self._reader, chosen.text)
             is_stored = ~np.isin(numbers, self.kept.numbers())
-            match[is_stored & np.isin(numbers, () if chosen.pattern else certain)] = _YES
+            match[is_stored & np.isin(numbers, () if chosen.pattern or chosen.hidden_text else certain)] = _YES
             match[is_stored & ~np.isin(numbers, possible)] = _NO
         self._entries[_MATCH], self._filter, self._matcher = match, chosen, matcher
 

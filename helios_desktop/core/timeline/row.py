@@ -29,6 +29,11 @@ class RowKind(StrEnum):
     OTHER = "other"  # periods without data, the start, subscriptions, planned work, unknown messages
     STEPS = "steps"  # of connecting, of an election or of an incident: another row says what came of them
 
+    @property
+    def label(self) -> str:
+        """Its name for people, in lower case."""
+        return "minor events" if self is RowKind.STEPS else self.value
+
 
 ALL_KINDS: Final = frozenset(RowKind)
 DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
@@ -64,6 +69,8 @@ class Row(Struct, frozen=True, kw_only=True):
     duration_ns: how long it lasted at least; None for a moment
     is_by_then:  it was not observed when it happened, and is only known to have happened by `at_ns`
     is_new_leader: its node became leader
+    term:        that of a change of role, if it is known
+    back_ns:     when the node of a fault took part again; None unless it was lost, and its return was seen
     event:       the number of the event that it stands for; observer: the server that reported that
     incident:    that of its `fault` or its `outage`
     """
@@ -81,6 +88,8 @@ class Row(Struct, frozen=True, kw_only=True):
     is_lasting: bool = False
     is_by_then: bool = False
     is_new_leader: bool = False
+    term: int | None = None
+    back_ns: int | None = None
     event: int | None = None
     observer: str = ""
     incident: Incident | None = None
@@ -92,6 +101,11 @@ class Row(Struct, frozen=True, kw_only=True):
     def text(self) -> str:
         """The whole sentence."""
         return f"{self.subject} {self.rest}".rstrip()
+
+    @property
+    def is_election(self) -> bool:
+        """Whether it is the one row that says who won an election."""
+        return self.is_new_leader and self.kind is RowKind.ELECTIONS
 
     @property
     def until_ns(self) -> int:
@@ -175,6 +189,7 @@ def event_row(number: int, event: Event) -> Row:
         rest=rest,
         is_by_then=event.follows_gap,
         is_new_leader=_is_new_leader(event),
+        term=(event.body.term or None) if isinstance(event.body, StateChange | LeaderChange) else None,
         event=number,
         observer=event.observer,
     )

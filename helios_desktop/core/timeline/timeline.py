@@ -203,6 +203,11 @@ class Timeline:
             counts += Counter({RowKind.PERIODIC: self._periodic.count(chosen)})
         return counts
 
+    def count_elections(self, chosen: EventFilter) -> int:
+        """Return how many elections the filter selects. Each can have several rows."""
+        inferred = sum(row.is_election for row in self._other_rows({RowKind.ELECTIONS}, chosen))
+        return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, chosen)
+
     def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
         """Yield all rows, oldest first, each with its event if it has one. Make no other call meanwhile."""
         listed = heapq.merge(*self._listed(query, query.filter, is_backwards=False), key=attrgetter("position"))

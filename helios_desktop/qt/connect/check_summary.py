@@ -60,7 +60,7 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.NODE_DISTRUSTS_SERVER: ("Server certificate not trusted", "address"),
 }
 """The title, and the row of the form that can fix the problem; "" for the usual ones."""
-_CHOOSE_ETCD: Final = "For etcd, choose etcd above."
+_OTHER_KIND: Final = "If it is not Helios, choose its kind above."
 _ADVICE: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: "Renew it.",
@@ -70,12 +70,12 @@ _ADVICE: Final = {
     Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",
     Diagnosis.PORT_REQUIRES_TLS: "Set the CA file and a client certificate, or use https://.",
     Diagnosis.PORT_MAY_REQUIRE_TLS: (
-        f"If the port is a tunnel, check both of its ends. If the port requires TLS, use https://. {_CHOOSE_ETCD}"
+        f"If the port is a tunnel, check both of its ends. If the port requires TLS, use https://. {_OTHER_KIND}"
     ),
     Diagnosis.SUDO_WRONG_PASSWORD: "Test again to enter it again.",
 }
 _ADVICE_BY_CAUSE: Final = {
-    Cause.NOT_HELIOS: f"Check the port, and whether it should be https:// instead of http://. {_CHOOSE_ETCD}",
+    Cause.NOT_HELIOS: f"Check the port, and whether it should be https:// instead of http://. {_OTHER_KIND}",
     Cause.SSH_DENIED: "Check the user (USER@HOST) and your key (`ssh-add -l`), then test again.",
     Cause.SSH_CANCELLED: "Test again to be asked again.",
 }

@@ -183,7 +183,7 @@ class GraphActions:
             unit += " [older rows can be only extremes: select a shorter range for all samples]"
         if graph.lines and (sender := graph.lines[0].line.sender):
             unit = f" from {sender} to all its peers{unit}"
-        columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
+        columns = {f"{title} {shown.line.name}{unit}": graph.sent_samples(shown) for shown in graph.lines}
         use(partial(graph_table, columns, times, separator))
 
     def copy_picture(self, graph: GraphRow) -> None:

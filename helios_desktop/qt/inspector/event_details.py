@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 from PySide6.QtCore import Signal
 
 from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
@@ -35,7 +36,7 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Row, event_row
+from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -132,21 +133,29 @@ class EventDetails(DetailsPage):
             self._loading = self._tasks.start(self._load_message(source, row, key, found))
         self.redraw()
 
+    def show_message(self, title: str, remark: str, message: Observation) -> None:
+        """Show a message that has no event, below a title and a remark."""
+        row = Row(key=title, at_ns=message.received_ns, kind=RowKind.OTHER, type="message", subject=title, rest=remark)
+        self._sample = row, message
+        self.show_event(None, row)
+
     async def _load_message(
         self, source: ClusterSource, row: Row, key: SeriesKey, found: Callable[[Observation], None]
     ) -> None:
-        message = None
+        message, derivation = None, ""
         if (path := source.recording_path) is None:
             near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
             seen = {source.log[number].observation for number in source.log.select(near, source.log.first)}
             message = seen.pop() if len(seen) == 1 else None
         else:
             for _attempt in range(_ATTEMPTS):
-                message = await read_journal(path, partial(read_message, key=key, at_ns=row.at_ns))
+                read = await read_journal(path, partial(read_message, key=key, at_ns=row.at_ns))
+                message, derivation = read or (None, "")
                 if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
                     break
                 await asyncio.sleep(_RETRY_S)
-        self._sample, self._loading = (row, message), None
+        self._row = replace(row, rest=derivation)
+        self._sample, self._loading = (self._row, message), None
         self.subject, self.text.marked = f"{row.key} message", _path_of(key)
         self.redraw()
         if message is not None:

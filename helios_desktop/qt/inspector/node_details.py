@@ -324,6 +324,8 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     if gateway.traffic.not_understood:
         counts = gateway.traffic.malformed, gateway.traffic.counters.unknown, gateway.traffic.counters.partly_parsed
         yield DetailLine("Not understood", "{} malformed, {} of unknown type, {} in part".format(*counts))
+    if gateway.not_understood is not None:
+        yield DetailLine("Last reason", "", gateway.not_understood.value)
     if gateway.capabilities.numbers_messages:
         yield DetailLine("Dropped", plural(gateway.traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:

@@ -17,10 +17,10 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 _SHORT_FROM: Final = 10_000
 _TIPS: Final = {
     RowKind.OUTAGES: "Times in which writes were stopped. Those in which they only may have paused are under Other.",
-    RowKind.ELECTIONS: "Changes of leader and of role. One election can have several rows.",
+    RowKind.ELECTIONS: "Counts the elections that were won, and lists all changes of role.",
     RowKind.PERIODIC: "Status and metrics messages. They are listed only on request.",
     RowKind.OTHER: "Times without data, planned work and other changes",
-    RowKind.STEPS: "Steps of connecting, of elections and of incidents. They are listed only on request.",
+    RowKind.STEPS: "Connection attempts, and events that another row sums up. They are listed only on request.",
 }
 
 
@@ -32,7 +32,7 @@ class Chips(QWidget):
 
     def __init__(self) -> None:
         super().__init__()
-        self.buttons = {kind: QPushButton(kind.capitalize()) for kind in RowKind}
+        self.buttons = {kind: QPushButton(kind.label.capitalize()) for kind in RowKind}
         self.more = ToolButton("", "chevron_down")
         self._counts: Mapping[RowKind, int | None] = {}
         self._empty = set(RowKind)  # as last counted, so that no chip flickers during a count
@@ -76,10 +76,10 @@ class Chips(QWidget):
         for kind, button in self.buttons.items():
             count = counts.get(kind)
             text = "…" if kind not in counts else "" if count is None else count_text(count)
-            button.setAccessibleName(f"{kind.capitalize()} {text}".rstrip())
+            button.setAccessibleName(f"{kind.label.capitalize()} {text}".rstrip())
             if count is not None and count >= _SHORT_FROM:
                 text = f"{count_text(count // 1_000)} k"
-            button.setText(f"{kind.capitalize()} {text}".rstrip())
+            button.setText(f"{kind.label.capitalize()} {text}".rstrip())
         self._fit()
 
     def resizeEvent(self, event: QResizeEvent) -> None:

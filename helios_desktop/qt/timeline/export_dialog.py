@@ -15,7 +15,14 @@ from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, 
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, source_of
-from helios_desktop.core.export.events_file import Exported, ExportRequest, count_rows, first_lines, write_export
+from helios_desktop.core.export.events_file import (
+    Exported,
+    ExportRequest,
+    count_rows,
+    first_lines,
+    read_header,
+    write_export,
+)
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
 from helios_desktop.core.model.sentences import as_sentence
@@ -191,6 +198,7 @@ class ExportDialog(WritingDialog):
     async def _copy_lines(self, request: ExportRequest) -> None:
         try:
             lines = await self._lines(request, MAX_COPIED + 1)
+            header = await in_thread(partial(read_header, self._source, request))
         except ExportError as error:
             self._show_message(str(error), kind="problem")
             return
@@ -199,7 +207,7 @@ class ExportDialog(WritingDialog):
                 f"Too many rows for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
             )
             return
-        QGuiApplication.clipboard().setText(request.format.header + "".join(lines))
+        QGuiApplication.clipboard().setText(header + "".join(lines))
         self._show_message("Copied.")
 
     def _write_chosen(self) -> Write:
@@ -245,11 +253,11 @@ class ExportDialog(WritingDialog):
 def _scope_text(query: Query, view: ViewContext) -> str:
     """Return what a query selects, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query == Query(ALL_KINDS):
-        return "Everything recorded, with periodic messages and steps"
-    *names, last = (_KIND_NAMES.get(kind, kind.value) for kind in RowKind if kind in query.listed_kinds)
+        return "Everything recorded, with periodic messages and minor events"
+    *names, last = (_KIND_NAMES.get(kind, kind.label) for kind in RowKind if kind in query.listed_kinds)
     what = f"{', '.join(names)} and {last}" if names else last
     if query.listed_kinds >= DEFAULT_KINDS:
-        added = [_KIND_NAMES.get(kind, kind.value) for kind in sorted(query.kinds - DEFAULT_KINDS)]
+        added = [_KIND_NAMES.get(kind, kind.label) for kind in sorted(query.kinds - DEFAULT_KINDS)]
         what = " and ".join(("the timeline", *added))
     chosen = query.filter
     if typed := filter_text(replace(chosen, since_ns=None, until_ns=None)):

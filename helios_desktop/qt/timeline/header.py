@@ -120,7 +120,6 @@ class TimelineHeader(QWidget):
 
     def show_counts(self, counts: Mapping[RowKind, int | None], listed: Collection[RowKind], problem: str) -> None:
         """Write how many rows match, or a problem. A kind that is left out is still being counted."""
-        self.chips.show_counts(counts)
         if problem:
             self.show_message(problem, is_error=True)
         elif self.filter != EventFilter() and not self._has_error:
@@ -228,7 +227,7 @@ class TimelineHeader(QWidget):
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):
             named.setAccessibleName(named.text())
-        self.search.setPlaceholderText("node:node1 type:leader_change election")
+        self.search.setPlaceholderText("node:node1 election -snapshot")
         self.search.setAccessibleName("Filter the timeline")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)

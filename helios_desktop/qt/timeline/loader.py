@@ -1,4 +1,4 @@
-"""Asks the core's timeline in a thread, so that nothing is searched, counted or folded in that of the window."""
+"""Asks the core's timeline in a thread, so that nothing is searched, counted or grouped in that of the window."""
 
 import asyncio
 from collections import deque
@@ -16,7 +16,7 @@ from helios_desktop.core.model.formatting import Zone
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.core.timeline.folding import Folded, fold
+from helios_desktop.core.timeline.grouping import RowGroup, group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
 
@@ -25,7 +25,7 @@ STEP: Final = 100
 """This many rows are read at once."""
 _MIN_LINES: Final = 60
 _MAX_ROWS: Final = 10_000
-"""A page ends when it has `_MIN_LINES` after folding, or this many rows."""
+"""A page ends when it has `_MIN_LINES` after grouping, or this many rows."""
 
 
 class Page(NamedTuple):
@@ -33,16 +33,18 @@ class Page(NamedTuple):
 
     unseen: how many of the newest `STEP` rows are left out because the rows are held
     counts: of all rows that match the filter, except periodic messages
+    elections: how many of them match the filter
     """
 
     rows: Sequence[Row] = ()
-    folded: Sequence[Folded] = ()
+    groups: Sequence[RowGroup] = ()
     has_older: bool = False
     has_newer: bool = False
     unseen: int = 0
     counts: Mapping[RowKind, int] = MappingProxyType({})
     incidents: Sequence[Incident] = ()
     notes: Sequence[Note] = ()
+    elections: int = 0
 
 
 class Pager:
@@ -73,7 +75,7 @@ class Pager:
         return self._page(rows, len(rows) - later == STEP)._replace(has_newer=later == STEP)
 
     def followed(self) -> Page:
-        """Return the newest rows. Thousands can be folded into one, so the older ones are not read again."""
+        """Return the newest rows. Thousands can be grouped into one, so the older ones are not read again."""
         shown, head = self._shown, self._timeline.newest(self._query, STEP)
         if len(head) < STEP:
             return self._page(head, False)
@@ -107,20 +109,21 @@ class Pager:
         rows, lines, has_older = list(known), 0, True
         while has_older and lines < _MIN_LINES and len(rows) - len(known) < _MAX_ROWS:
             added = self._timeline.newest(self._query, STEP, rows[-1].position if rows else None)
-            lines += len(fold([*rows[-1:], *added], self._zone)) - 1
+            lines += len(group_repeats([*rows[-1:], *added], self._zone)) - 1
             rows += added
             has_older = len(added) == STEP
         return self._page(rows, has_older)
 
     def _page(self, rows: Sequence[Row], has_older: bool) -> Page:
-        folded = self._shown.folded if rows == self._shown.rows else fold(rows, self._zone)
+        grouped = self._shown.groups if rows == self._shown.rows else group_repeats(rows, self._zone)
         return Page(
             rows,
-            folded,
+            grouped,
             has_older,
             counts=self._counts,
             incidents=self._timeline.incidents(),
             notes=self._timeline.notes(),
+            elections=self._timeline.count_elections(self._query.filter),
         )
 
 

@@ -1,4 +1,4 @@
-"""The lines of the timeline as a list model: rows, folded rows and the headings of days."""
+"""The lines of the timeline as a list model: rows, grouped rows and the headings of days."""
 
 from collections.abc import Container, Iterator, Sequence
 from itertools import groupby
@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from PySide6.QtCore import QAbstractListModel, QModelIndex, Qt, Signal
 
 from helios_desktop.core.model.formatting import clock_style, date_text, date_time_text
-from helios_desktop.core.timeline.folding import Folded, day_heading
+from helios_desktop.core.timeline.grouping import RowGroup, day_heading
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
@@ -18,13 +18,13 @@ class Line(NamedTuple):
     """One line of the list.
 
     heading:   the day, if the line is the heading above `row`
-    folded:    the rows that it stands for, which follow it if it `is_open`; empty for a single row
+    grouped:    the rows that it stands for, which follow it if it `is_open`; empty for a single row
     is_inside: it is one of those
     """
 
     row: Row
     heading: str = ""
-    folded: Sequence[Row] = ()
+    grouped: Sequence[Row] = ()
     is_open: bool = False
     is_inside: bool = False
 
@@ -44,15 +44,15 @@ class TimelineModel(QAbstractListModel):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._folded: Sequence[Folded] = ()
-        self._opened: set[str] = set()  # keys of the rows inside, because a folded row can grow at both ends
+        self._groups: Sequence[RowGroup] = ()
+        self._opened: set[str] = set()  # keys of the rows inside, because a grouped row can grow at both ends
         self.lines: list[Line] = []
         self.places: dict[str, int] = {}
         """The numbers of the lines by their keys."""
 
-    def show(self, folded: Sequence[Folded]) -> None:
+    def show(self, groups: Sequence[RowGroup]) -> None:
         """Replace the rows."""
-        self._folded = folded
+        self._groups = groups
         lines = list({line.key: line for line in self._lines()}.values())  # a clock that was set back repeats a day
         places = {line.key: place for place, line in enumerate(lines)}
         if places != self.places:
@@ -93,23 +93,23 @@ class TimelineModel(QAbstractListModel):
                     self.endMoveRows()
 
     def toggle(self, line: Line) -> None:
-        """List the rows of a folded line, or hide them again."""
-        keys = {row.key for row in line.folded}
+        """List the rows of a grouped line, or hide them again."""
+        keys = {row.key for row in line.grouped}
         self._opened = self._opened - keys if line.is_open else self._opened | keys
-        self.show(self._folded)
+        self.show(self._groups)
 
     def _lines(self) -> Iterator[Line]:
         zone, above = clock_style(self._view.times), None
         replay = self._view.replay
         known_ns = (self._view.now_ns,) if replay is None else (replay.first_ns, replay.last_ns)
-        ends_ns = (*known_ns, *(ends.row.at_ns for ends in (*self._folded[:1], *self._folded[-1:])))
+        ends_ns = (*known_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))
         has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
-        for row, rows in self._folded:
+        for row, rows in self._groups:
             if has_days and (heading := day_heading(row, above, zone)):
                 yield Line(row, heading)
             above = row
             is_open = len(rows) > 1 and bool(self._opened) and any(inner.key in self._opened for inner in rows)
-            yield Line(row, folded=rows if len(rows) > 1 else (), is_open=is_open)
+            yield Line(row, grouped=rows if len(rows) > 1 else (), is_open=is_open)
             if is_open:
                 yield from (Line(inner, is_inside=True) for inner in rows)
 

@@ -270,11 +270,11 @@ class TimelinePanel(QWidget):
 
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
         self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
-        self.model.show(page.folded)
+        self.model.show(page.groups)
         then()
         self._is_showing = False
         if query.filter == EventFilter():
-            self.totals = page.counts
+            self.totals = {**page.counts, RowKind.ELECTIONS: page.elections}
         self.page_changed.emit()
         self._show_status()
         if self._is_behind:
@@ -301,6 +301,7 @@ class TimelinePanel(QWidget):
         }
         if self._periodic is not None or not _counts_periodic(query):
             counts[RowKind.PERIODIC] = self._periodic
+        self.header.chips.show_counts(counts | {RowKind.ELECTIONS: page.elections} if self._has_page else counts)
         self.header.show_counts(counts, query.listed_kinds, self._problem)
         unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} new" if page.unseen else ""
         self.rows.show_others("Newest rows" if page.has_newer else unseen, has_older=page.has_older)

@@ -24,6 +24,7 @@ _SYMBOLS: Final = {
     "snapshot": "database",
     "peer_change": "plus",
     "outage": "cross",
+    "latency_rise": "warning",
     "no_data": "question",
     "subscription": "switch",
     "start": "play",
@@ -79,10 +80,11 @@ class RowDelegate(QStyledItemDelegate):
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         else:
             symbol = _symbol(row)
-            is_loud = row.is_lasting or row.kind in {RowKind.OUTAGES, RowKind.ERRORS}
+            is_loud = row.is_lasting or row.kind in {RowKind.OUTAGES, RowKind.FAULTS} or row.type == "latency_rise"
             colour = lasting_colour(symbol, theme) if is_loud else theme.text_tertiary
+            colour = theme.accent if row.is_election else colour
             draw_symbol(painter, symbol, centre, colour, scaled(px + 1))
-        if line.folded:
+        if line.grouped:
             arrow = "chevron_down" if line.is_open else "chevron_right"
             draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), muted)
             right -= 2 * ICON_PX
@@ -90,10 +92,10 @@ class RowDelegate(QStyledItemDelegate):
             right -= metrics.horizontalAdvance(row.duration)
             _write(painter, right, area, row.duration, plain, muted)
             right -= ICON_PX
-        is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS}
+        is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS, RowKind.ERRORS, RowKind.SNAPSHOTS}
         font = plain if is_routine else bold
         subject, rest = fitted(view.names.shorten(row.subject), view.names.shorten(row.rest), font, plain, right - left)
-        _write(painter, left, area, subject, font, theme.text)
+        _write(painter, left, area, subject, font, muted if is_routine else theme.text)
         _write(painter, left + QFontMetricsF(font).horizontalAdvance(f"{subject} "), area, rest, plain, muted)
 
     def _time(self, row: Row) -> str:
@@ -114,7 +116,7 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
 def _symbol(row: Row) -> str:
     if row.fault is not None and row.incident is not None:
         return fault_symbol(row.fault, row.incident)
-    if row.kind is RowKind.ELECTIONS and row.is_new_leader:
+    if row.is_election:
         return "star"
     return _SYMBOLS.get(row.type, "dot" if row.severity < Severity.WARNING else "warning")
 

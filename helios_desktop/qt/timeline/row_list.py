@@ -25,7 +25,7 @@ _FLAG: Final = QItemSelectionModel.SelectionFlag
 
 
 class RowList(QListView):
-    """A click, Enter, Right and Left open and close a folded row. Selection and scrolling outlast a change of rows."""
+    """A click, Enter, Right and Left open and close a grouped row. Selection and scrolling outlast a change of rows."""
 
     opened = Signal(object)
     """The user has gone to this `Row`."""
@@ -67,15 +67,15 @@ class RowList(QListView):
         return self._model.lines[index.row()].row if self.selectionModel().isSelected(index) else None
 
     def selected_rows(self) -> list[Row]:
-        """Return the selected rows from the top, unfolded."""
+        """Return the selected rows from the top, ungrouped."""
         lines = (self._model.lines[place] for place in sorted(index.row() for index in self.selectedIndexes()))
-        return list({row.key: row for line in lines for row in line.folded or (line.row,)}.values())
+        return list({row.key: row for line in lines for row in line.grouped or (line.row,)}.values())
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
-        """Select the first such row without a signal, and unfold it. Return whether there is one."""
+        """Select the first such row without a signal, and open its group. Return whether there is one."""
         for line in self._model.lines:
-            if not line.heading and (row := next(filter(is_wanted, line.folded or (line.row,)), None)):
-                if line.folded and not line.is_open:
+            if not line.heading and (row := next(filter(is_wanted, line.grouped or (line.row,)), None)):
+                if line.grouped and not line.is_open:
                     self._model.toggle(line)
                 self._select(row.key)
                 return True
@@ -150,7 +150,7 @@ class RowList(QListView):
 
     def _open(self, line: Line) -> None:
         self._select(line.key)
-        if line.folded:
+        if line.grouped:
             self._model.toggle(line)
         else:
             self.opened.emit(line.row)
@@ -171,7 +171,7 @@ class RowList(QListView):
         super().currentChanged(current, previous)
         if not self._is_silent and self._anchors is None and current.isValid():
             line = self._model.lines[current.row()]
-            self.opened.emit(line.folded[0] if line.folded else line.row)
+            self.opened.emit(next((row for row in line.grouped if row.event == line.row.event), line.row))
 
     def focusInEvent(self, event: QFocusEvent) -> None:
         """Let Qt make the first row the current one, which is no selection by the user."""
@@ -212,7 +212,7 @@ class RowList(QListView):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Open a row with Enter or Space, and copy the selection."""
         line = self._model.lines[self.currentIndex().row()] if self.currentIndex().isValid() else None
-        toggle = line and line.folded and (Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right)
+        toggle = line and line.grouped and (Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right)
         if line is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space, toggle):
             self._open(line)
         elif event.matches(QKeySequence.StandardKey.Copy):

@@ -175,12 +175,19 @@ class Panels(QWidget):
         self.charts.redraw()
 
     def _show_connection(self) -> None:
-        """Open the node with the worst connection; the leader if all are good."""
+        """Open the node with the worst connection, or else a message that was not understood, or else the leader."""
         view = self._view
         if view.is_past_incident:
             return  # the button is about the present, and the nodes of the view are not
         connections = connection_summary(view.state, view.now_ns)
         worst = None if connections.level is Health.HEALTHY else connections.worst
+        unread = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
+        if unread and worst is None:
+            last = max(unread, key=lambda known: known.at_ns)
+            self.selected = None
+            self.inspector.show_message("The last message that was not understood", last.value, last.observation)
+            self.side.open("inspector")
+            return
         node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
         view.open_node(node)
         self._show_node()

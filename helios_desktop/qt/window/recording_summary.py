@@ -40,22 +40,27 @@ def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak
     """Return the worst that happened as the headline, and the rest as its sentence.
 
     Args:
-        counts: The rows of the whole timeline.
+        counts: What the chips count in the whole timeline.
         incidents: All of the recording.
         peak: That of the latency.
         length_ns: From the beginning of the recording to its end.
     """
-    nouns = {RowKind.FAULTS: "fault", RowKind.ERRORS: "error", RowKind.MEMBERSHIP: "membership change"}
+    nouns = {
+        RowKind.FAULTS: "fault",
+        RowKind.ELECTIONS: "election",
+        RowKind.ERRORS: "error",
+        RowKind.MEMBERSHIP: "membership change",
+    }
     counted = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
-    facts = [names_text(counted) if counted else "", "Roles changed" if counts.get(RowKind.ELECTIONS) else ""]
+    totals = names_text(counted) if counted else ""
     text, lasted, cause = _worst(incidents)
-    text = text or (peak.text if peak.is_spike else next(filter(None, facts), "No incident was recorded"))
-    rest = [f"{fact}." for fact in (cause, *facts, peak.text) if fact and fact != text]
+    text = text or (peak.text if peak.is_spike else totals or "No incident was recorded")
+    rest = [f"{fact}." for fact in (cause, totals, peak.text) if fact and fact != text]
     return Headline(text, f"{lasted}in {age_text(length_ns)}", " ".join([*rest, _HINT]))
 
 
 def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:
-    """Return a headline, the length of the outages, and the most severe and longest incident; "" for what is missing."""
+    """Return a headline, the length of the outages, and the worst incident; "" for what is missing."""
     worst = max(incidents, key=lambda known: (known.severity, known.active_ns - known.since_ns), default=None)
     outages = [outage for incident in incidents for outage in incident.outages if outage.is_certain]
     if worst is None or (worst.severity < Severity.WARNING and not outages):

@@ -10,7 +10,7 @@ from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.admission.limits import Limits
 from helios_gateway.demo.past import SimulatedPast
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 
@@ -38,7 +38,9 @@ async def embedded_gateway(
 
     See `DemoOptions` for the parameters.
     """
-    simulation = Simulation(seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True)
+    simulation = Simulation(
+        seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS
+    )
 
     def on_present() -> None:
         if has_random_faults:

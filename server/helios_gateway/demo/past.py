@@ -1,19 +1,22 @@
-"""The three minutes before the demo opens. The simulation runs them at full speed, and its leader crashes once."""
+"""The three minutes before the demo opens, simulated at full speed: the leader crashes, and later a node is slow."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
 
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
-from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_gateway.simulation.engine.faults import Slow, Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 PAST_S: Final = 165
 """A little less than the range of three minutes, so that the graphs choose that one, and are full."""
-CRASH_S: Final = 66
-RESTART_S: Final = 106
+CRASH_S: Final = 30
+RESTART_S: Final = 55
+SLOW_S: Final = 100
+_FAST_S: Final = 120
+_DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
 """The period of statuses, and here also of latencies and ticks: 1 s would triple the time of the start."""
 _TICK_AT_S: Final = 2
@@ -32,7 +35,7 @@ class SimulatedPast:
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float, on_present: Callable[[], None]
     ) -> None:
-        # Gauges are sampled at the first tick of each period by the wall clock. That must hold for the past, too.
+        # The term is sampled at the first tick of each period by the wall clock. That must hold for the past, too.
         self.since_ns = (now_ns() // NS // _PERIOD_S * _PERIOD_S - PAST_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
         self._simulation = simulation
@@ -57,6 +60,8 @@ class SimulatedPast:
                 self.cluster.inject(Stop(crashed))
             elif second == RESTART_S:
                 self.cluster.inject(Start(crashed))
+            elif second in (SLOW_S, _FAST_S):
+                self.cluster.inject(Slow(_DELAY_MS if second == SLOW_S else 0, crashed))
             self.cluster.catch_up(1.0)
             second += 1
             yield from self._observed

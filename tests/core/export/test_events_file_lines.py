@@ -13,7 +13,8 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, table_line
 from helios_desktop.core.export.event_json import json_line, row_record
-from helios_desktop.core.export.formats import log_line, markdown_line
+from helios_desktop.core.export.formats import log_line
+from helios_desktop.core.export.markdown import markdown_line
 from helios_desktop.core.model.event import Event, Gap, TermChange
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
@@ -135,7 +136,7 @@ def test_csv_cell_is_cut_at_the_limit_of_excel() -> None:
 
 def test_markdown_escapes_markup_from_a_server() -> None:
     event = Event("error", 0, "", "o", "a|\nb", ServerError("![x](y) <b>"), tick(0))
-    line = markdown_line(event_row(0, event), event, UTC)
+    line = markdown_line(event_row(0, event), UTC)
     assert r"| a\| b | a\| b reported an error: !\[x\](y) \<b\> |" in line
 
 

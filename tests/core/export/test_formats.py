@@ -3,6 +3,7 @@
 import csv
 import json
 from collections.abc import Sequence
+from datetime import UTC
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -12,8 +13,10 @@ from hypothesis import given
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.markdown import TABLE_HEAD
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from tests.core.timeline.test_timeline import STREAMS, played
@@ -26,7 +29,11 @@ def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:
     """Return the lines of the exported file, without its header."""
     path, request = recording.with_name("out"), ExportRequest(file_format, 0, query)
     write_export(path, EventSource(recording), request, progress=lambda _done: None, is_cancelled=lambda: False)
-    return path.read_text("utf-8").splitlines()[file_format.header.count("\n") + file_format.is_json :]
+    return (
+        path.read_text("utf-8")
+        .rpartition(TABLE_HEAD)[2]
+        .splitlines()[file_format is Format.CSV or file_format.is_json :]
+    )
 
 
 def marks_in(lines: Sequence[str], words: Sequence[str]) -> list[str]:
@@ -40,10 +47,13 @@ def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(s
     observations, words = played(stream)
     with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
-        sentences = [plain_numbers(row.text) for row in rows_of(read_timeline(reader))]
+        rows = rows_of(read_timeline(reader))
+        sentences = [plain_numbers(row.text) for row in rows]
         all_frames = lines_of(path, Format.FRAMES, Query(ALL_KINDS))
     table = lines.pop(Format.MARKDOWN)  # it has only the sentences, and so no marks
-    assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table] == sentences
+    assert [line.split(" | ")[3].replace("\\", "").replace("`", "") for line in table[::-1]] == [
+        plain_numbers(group.row.text) for group in group_repeats(rows, UTC)
+    ]
     assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
     for written in (*lines.values(), all_frames):
         assert marks_in(written, words) == words

@@ -17,7 +17,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
-from helios_desktop.core.timeline.folding import day_heading, fold
+from helios_desktop.core.timeline.grouping import day_heading, group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
 from helios_desktop.etcd.logs.observations import observations_of
@@ -147,18 +147,17 @@ def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
     assert row.subject.startswith("The disk of a, the leader, ")
 
 
-def test_different_errors_stay_and_only_neighbours_are_folded() -> None:
+def test_different_errors_stay_and_repeats_join_their_first_row() -> None:
     driver = three_live()
-    for place, text in enumerate(("no space left", "", "", "timeout", "timeout", "", "try again")):
+    for place, text in enumerate(("no space left", "", "", "timeout", "try again", "", "timeout")):
         driver.wait(1)
         data = {"error": text} if text else {"index": 100 + place}
         driver.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
     rows = followed(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
-    assert [(row.text, len(folded)) for row, folded in fold(rows, UTC)] == [
+    assert [(row.text, len(folded)) for row, folded in group_repeats(rows, UTC)] == [
         ("node1 reported an error: try again", 1),
-        ("node3 took a snapshot at index 105", 1),
-        ("node1 reported an error: timeout (2 times since 08:00:04)", 2),
-        ("2 snapshots of node2 and node3, since 08:00:02", 2),
+        ("node1 reported an error 2 times: timeout (until 08:00:07)", 2),
+        ("3 snapshots of node2 and node3, until 08:00:06", 3),
         ("node1 reported an error: no space left", 1),
     ]
 
@@ -168,7 +167,7 @@ def test_days_have_headings_and_are_never_folded_together() -> None:
         Row(key=str(at_s), at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="snapshot", subject="", event=at_s)
         for at_s in (86_399, 10, 86_400)
     )
-    assert [folded.rows for folded in fold([next_day, late, early], UTC)] == [(next_day,), (late, early)]
+    assert [folded.rows for folded in group_repeats([next_day, late, early], UTC)] == [(next_day,), (late, early)]
     pairs = (next_day, None), (late, next_day), (early, late)
     assert [day_heading(row, above, UTC) for row, above in pairs] == ["2 Jan", "1 Jan", ""]
 

@@ -68,11 +68,11 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     live.now_s += 60
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, 540, 1 min ago, add graph"
+    assert text(window, "requests") == "requests, 540, 1 min old, add graph"
     window.panels.charts.range.select(live.now_s - 120, live.now_s)
     live.now_s += 3_600
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, 540, 1 h ago, add graph"
+    assert text(window, "requests") == "requests, 540, 1 h old, add graph"
 
 
 async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
@@ -93,7 +93,7 @@ async def test_lag_is_old_without_a_leader(window: MainWindow, live: FakeCluster
     for node in NODES:
         live.status(node, leader="", term=5)
     window.pacer.refresh()
-    assert text(window, "Lag").endswith(" ago, add graph")
+    assert text(window, "Lag").endswith(" old, add graph")
 
 
 async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:

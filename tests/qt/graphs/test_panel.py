@@ -645,3 +645,23 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
         graph(panel).isolated = "node2"
         panel.show_incident(focus)
         assert graph(panel).isolated == expected
+
+
+async def test_gauge_has_each_value_once_at_the_time_of_its_message(
+    panel: GraphsPanel, live: FakeCluster, actions: GraphActions
+) -> None:
+    live.frame("node1", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 4})
+    for value, pause_s in ((80, 30), (90, 1), (100, 0)):
+        live.now_s += 0.25
+        live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": value}})
+        go_on(live, pause_s)
+    show(panel.view, live.monitor)
+    drawn(panel).shown.choose(["metric:gauge:queue"])
+    actions.copy_data(graph(panel, "metric:gauge:queue"))
+    await panel.tasks.wait()
+    assert [line.split("\t")[1:] for line in QGuiApplication.clipboard().text().splitlines()[1:]] == [
+        ["80.0", "2023-11-14 22:13:20.250"],
+        ["90.0", "2023-11-14 22:13:50.500"],
+        ["100.0", "2023-11-14 22:13:51.750"],
+    ]
+    assert panel.graphs[0].lines[0].points.joins[:-1].all(), "the line holds the value meanwhile"

@@ -17,7 +17,8 @@ from PySide6.QtWidgets import QTextEdit
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.export.formats import Format, markdown_line
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.markdown import TABLE_HEAD, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text
@@ -371,6 +372,6 @@ def test_markdown_has_no_link_from_a_server(qtbot: QtBot, text: str) -> None:
     qtbot.addWidget(view)
     error = Event("error", 0, "", "node1", "", ServerError(f"see {text} now"), tick(0))
     row = event_row(0, error)
-    view.setMarkdown(Format.MARKDOWN.header + markdown_line(row, error, None))
+    view.setMarkdown(TABLE_HEAD + markdown_line(row, None))
     assert "href" not in view.toHtml()
     assert row.text in view.toPlainText()

@@ -22,9 +22,9 @@ async def click_event(window: MainWindow, number: int) -> None:
     await loaded(window)
     while True:
         lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
-        line = next(line for line in lines if number in [row.event for row in line.folded or (line.row,)])
+        line = next(line for line in lines if number in [row.event for row in line.grouped or (line.row,)])
         click_row(timeline.rows, timeline.model.index(timeline.model.places[line.key]))
-        if not line.folded:
+        if not line.grouped:
             return
 
 

@@ -153,3 +153,25 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     assert ("Latency peaked" in header.headline.sentence, charts.range.is_whole) == (False, True)
     user.press(window, "Esc")
     await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
+
+
+@pytest.mark.parametrize(
+    ("message_type", "data", "reason"),
+    [
+        ("weather", {"sky": "blue"}, "type “weather” is unknown"),
+        ("status", {"sky": "blue"}, "node_id"),
+        ("status", {"node_id": "node1", "state": "Leader", "term": 4, "uptime_stats": "blue"}, "size: uptime_stats"),
+    ],
+)
+async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(
+    window: MainWindow, live: FakeCluster, message_type: str, data: object, reason: str
+) -> None:
+    live.frame("node1", message_type, data)
+    show(window.view, live.monitor)
+    settle(window)
+    assert window.panels.header.live.text().endswith("1 message not understood")
+    user.click(window.panels.header.live)
+    why, message = window.panels.inspector.text.plain_text.split("The message as it arrived")
+    assert reason in why
+    assert '"blue"' in message
+    assert window.panels.inspector.origin.text().startswith("From node1 at")

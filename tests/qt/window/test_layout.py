@@ -6,10 +6,10 @@ from hypothesis import strategies as st
 from PySide6.QtWidgets import QAbstractItemView, QApplication
 
 from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.qt.graphs.placed_graph import MIN_GRAPH_PX
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
-    MIN_GRAPH_PX,
     MIN_ROWS,
     fit_graphs,
     graphs_px,

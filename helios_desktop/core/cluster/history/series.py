@@ -24,9 +24,9 @@ from helios_desktop.core.cluster.ingest.counter_samples import (
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, off_spans
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
-from helios_desktop.core.model.messages import MAX_TEXT, Latency, PeerLatency, Stats
+from helios_desktop.core.model.messages import MAX_TEXT, Latency, Metric, PeerLatency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -58,7 +58,7 @@ Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean
 _MetricKind = Literal["gauge", "counter", "mean"]
 METRIC_KINDS: Final[tuple[_MetricKind, ...]] = get_args(_MetricKind)
 SeriesKind = Literal[
-    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "measured", _MetricKind, "messages"
+    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "measured", _MetricKind, "held", "messages"
 ]
 """Only the checkpoints of earlier versions have "messages"."""
 ALL_RPCS: Final = "all RPCs"
@@ -78,6 +78,7 @@ _FROM_THE_LEADER: Final = ("rpc", "peer")
 _VALID_S: Final[Mapping[SeriesKind, float]] = {
     "round_trip": ROUND_TRIP_VALID_S,
     "rpc_range": _MISSED_PERIODS * STATUS_PERIOD_S,
+    "gauge": _MISSED_PERIODS * STATUS_PERIOD_S,
     "counter": _MISSED_PERIODS * STATUS_PERIOD_S,
 }
 """The pause between two samples that is never a gap."""
@@ -89,8 +90,8 @@ class SeriesKey(Struct, frozen=True, order=True):
     kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
               "lag" in entries, and "term" is the highest one known. "gauge" and "counter" are custom metrics as
               reported; graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the
-              `RANGE_STATS` in milliseconds, from a server without percentiles; "interval mean" replaces "avg" while
-              that is proved to be a total. "mean" is `Metric.mean` of a histogram
+              `RANGE_STATS` in milliseconds, from a server without percentiles; "interval mean" is added while
+              "avg" is proved to be a total. "mean" is `Metric.mean` of a histogram. For "held", see `held`
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
@@ -102,6 +103,11 @@ class SeriesKey(Struct, frozen=True, order=True):
     stat: Stat
     observer: str = ""
     rpc: str = ""
+
+    @property
+    def held(self) -> "SeriesKey":
+        """The series of the times at which this one only repeats its last value, so that its line continues."""
+        return SeriesKey("held", self.kind, "value", self.observer)
 
     @property
     def is_bound(self) -> bool:
@@ -402,8 +408,7 @@ class SeriesStore:
         has_status = status is not None and status is not last_status
         if known is not None and observer.report.measurements is not known.report.measurements:
             self._add_measured(after, observer, observation.received_ns)
-        if observer.report.means and (known is None or observer.report.means is not known.report.means):
-            self._add_metrics("mean", observer.report.means, after, observer)
+        self._add_reported_metrics(after, MemberReport() if known is None else known.report, observer)
         if has_latency and observer is (_find_range_reporter(after) or observer):
             self._add_ranges(after, observer)
         if not (has_latency or has_status):
@@ -419,6 +424,18 @@ class SeriesStore:
             self._add_latency(after, observer, key_observer, (previous, latency.value), observation.received_ns)
         if has_status and known is not None and (is_leader or observer is _find_stand_in(after)):
             self._add_commit_rate(after, known, observer)
+
+    def _add_reported_metrics(self, state: ClusterState, before: MemberReport, observer: ObserverState) -> None:
+        report = observer.report
+        if report.means and report.means is not before.means:
+            self._add_metrics("mean", report.means, state, observer)
+        if report.metrics is not None and report.metrics is not before.metrics:
+            sent = {
+                name: metric
+                for name, metric in report.metrics.value.metrics.items()
+                if name not in report.lacking_metrics_ns
+            }
+            self._add_metrics("gauge", _gauges(sent), state, observer)
 
     def _add_latency(
         self, state: ClusterState, observer: ObserverState, key_observer: str, last: tuple[Latency, Latency], at_ns: int
@@ -441,8 +458,13 @@ class SeriesStore:
     def _add_ranges(self, state: ClusterState, observer: ObserverState) -> None:
         for name, stats in _ranges(observer).items():
             mean_ms = observer.interval_means.get(name, IntervalMean()).mean_ms
-            values_ms: dict[Stat, float] = {"min": stats.min_value_ms, "max": stats.max_value_ms}
-            values_ms |= {"avg": stats.avg_value_ms} if mean_ms is None else {"interval mean": mean_ms}
+            values_ms: dict[Stat, float] = {
+                "avg": stats.avg_value_ms,
+                "min": stats.min_value_ms,
+                "max": stats.max_value_ms,
+            }
+            if mean_ms is not None:
+                values_ms["interval mean"] = mean_ms
             for stat, value_ms in values_ms.items():
                 self._append(SeriesKey("rpc_range", name, stat), value_ms, state, observer, state.now_ns)
 
@@ -487,15 +509,16 @@ class SeriesStore:
         reporter = _find_range_reporter(state)
         if reporter and (latency := reporter.report.latency) and now_ns - latency.at_ns > _OVERDUE_NS:
             self._add_ranges(state, reporter)  # a value that is only sent when it changes is valid until the next
+            self._append(SeriesKey("rpc_range", "", "avg").held, 1, state, reporter, now_ns)
         for observer in state.observers.values():
             if observer.connection.opened_ns is None or not observer.capabilities.has_connection:
                 continue
             metrics = observer.report.metrics
             # What was reported before the topic was turned off is not a present value.
-            if metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS):
-                present = present_metrics(observer, now_ns)
-                gauges = {name: metric.value for name, metric in present.items() if not is_counter(metric)}
+            is_due = metrics and _last_off_ns(state, Topic.CUSTOM_METRICS) <= metrics.at_ns < now_ns - _OVERDUE_NS
+            if is_due and (gauges := _gauges(present_metrics(observer, now_ns))):
                 self._add_metrics("gauge", gauges, state, observer)
+                self._append(SeriesKey("gauge", "", "value", observer.name).held, 1, state, observer, now_ns)
 
     def _add_counters(self, before: ClusterState, after: ClusterState) -> None:
         for name, observer in after.observers.items():
@@ -561,6 +584,10 @@ class SeriesStore:
         if key.kind == "counter" and observer is not None and (observer.freshness.steady_ns or 0) <= series.last_s * NS:
             valid_s = math.inf  # the increase between two values is true, however far apart they are
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
+
+
+def _gauges(metrics: Mapping[str, Metric]) -> dict[str, float]:
+    return {name: metric.value for name, metric in metrics.items() if not is_counter(metric)}
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:

@@ -322,7 +322,7 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
     elif not first.is_begin_seen:
         yield TimelineMark(first.since_ns, "First seen;", "it may have begun earlier")
     elif rule.begins:
-        yield mark(first.since_ns, rule.begins, "around this time")
+        yield mark(first.since_ns, rule.begins, "(approximate time)")
     if last.until_ns and all(fault.until_ns for fault in part) and rule.ends:
         if last.is_end_seen:
             yield mark(last.until_ns, _LAST_MARKS.get(last.ending, rule.ends), seen)
@@ -332,7 +332,7 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
 
 def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...]:
     since_ns, outage = incident.since_ns, incident.outage
-    seen = "" if incident.is_logged else "around this time"  # a live monitor sees a change only with the next report
+    seen = "" if incident.is_logged else "(approximate time)"  # a live monitor sees a change only with the next report
     events = [event for part in parts for event in events_of(part)]
     if len(events) == 1:
         marks = list(_fault_marks(incident, events[0], seen))
@@ -347,7 +347,7 @@ def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...
         if clue.mark
     }.values()
     if outage is not None and outage.shortest_ns:
-        where = "around this time" if outage.is_proved else "on the observed members, around this time"
+        where = "(approximate time)" if outage.is_proved else "on the observed members (approximate time)"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):

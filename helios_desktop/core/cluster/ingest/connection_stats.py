@@ -17,9 +17,9 @@ from helios_desktop.core.cluster.state import (
     RateSample,
     Traffic,
 )
-from helios_desktop.core.model.event import Event, Gap
+from helios_desktop.core.model.event import Event, Gap, one_line
 from helios_desktop.core.model.event_types import PUSHED, topic_of
-from helios_desktop.core.model.messages import Unknown
+from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import (
     FAILED,
     RECEIVING,
@@ -33,6 +33,9 @@ from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
+
+_QUOTED: Final = 10_000
+"""How many characters are kept of a message that was not understood."""
 
 Gaps = tuple[Gap, ...]
 
@@ -78,7 +81,21 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
+    if reason := _why_not_understood(reading):
+        after = replace(after, not_understood=Sourced(reason, replace(observation, text=observation.text[:_QUOTED])))
     return after
+
+
+def _why_not_understood(reading: Reading[Any]) -> str:
+    frame = reading.frame
+    if frame is not None and isinstance(frame.body, Malformed):
+        return one_line(frame.body.reason)
+    if frame is not None and isinstance(frame.body, Unknown):
+        return one_line(f"its type “{frame.type}” is unknown")
+    if reading.is_partly_parsed:
+        parts = ", ".join(frame.unread if frame else ()) or "a part"
+        return one_line(f"left out because of a wrong type or size: {parts}")
+    return "it does not have the expected form" if reading.is_malformed else ""
 
 
 def _count(

@@ -7,7 +7,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import IntervalMean
+from helios_desktop.core.cluster.state import IntervalMean, ObserverState
+from helios_desktop.core.model.formatting import latency_text
 from helios_desktop.core.model.messages import Stats
 
 _PROOFS: Final = 3
@@ -35,4 +36,18 @@ def next_mean(known: IntervalMean, old: Stats | None, new: Stats) -> IntervalMea
     found = IntervalMean(min(known.fits + 1, _PROOFS), digits)
     if found.fits < _PROOFS or rounding_ms > _MAX_ERROR * max(mean_ms, new.avg_value_ms):
         return found
-    return replace(found, mean_ms=min(max(mean_ms, new.min_value_ms), new.max_value_ms))
+    mean_ms = min(max(mean_ms, new.min_value_ms), new.max_value_ms)
+    return replace(found, mean_ms=mean_ms, earlier=(old.count, old.avg_value_ms))
+
+
+def mean_text(observer: ObserverState, rpc: str) -> str:
+    """Return how the last mean of a kind of RPC follows from two messages of this server; "" if there is none."""
+    mean, latency = observer.interval_means.get(rpc, IntervalMean()), observer.report.latency
+    new = None if latency is None else (latency.value.aggregated or {}).get(rpc)
+    if new is None or mean.earlier is None or mean.mean_ms is None:
+        return ""
+    count, average_ms = mean.earlier
+    return (
+        f"count × average, minus that of the message before: ({new.count} × {new.avg_value_ms:.7g} \N{MINUS SIGN} "
+        f"{count} × {average_ms:.7g}) ms / {new.count - count} new calls ≈ {latency_text(mean.mean_ms)}"
+    )

@@ -1,11 +1,13 @@
 """All rules. A new file with a `RULE`, in any folder here or of a plugin's rules, is found by itself."""
 
+from collections.abc import Sequence
 from importlib import import_module
 from pkgutil import walk_packages
 from types import ModuleType
 from typing import Final
 
 from helios_desktop.core.cluster import rules
+from helios_desktop.core.cluster.rules.adviser import ADVISERS
 from helios_desktop.core.cluster.rules.rule import Graph, Rule
 
 MODULES: Final[dict[str, ModuleType]] = {}
@@ -29,3 +31,11 @@ def add_rules(package: ModuleType) -> None:
 
 
 add_rules(rules)
+
+
+_COMMON_RULES: Final = tuple(RULES.values())
+
+
+def rules_for(source: str) -> Sequence[Rule]:
+    """Return the rules that apply to a key of `SOURCES`. Those of a plugin do not apply to Helios."""
+    return tuple(RULES.values()) if source in ADVISERS else _COMMON_RULES

@@ -33,6 +33,8 @@ METRICS_INTERVAL_S: Final = 5.0
 
 CHAOS_RETRY_S: Final = 2.0
 TRANSFER_TIMEOUT_S: Final = 2.5
+DEMO_SETTINGS: Final = RaftSettings(snapshot_threshold=2_500)
+"""A snapshot about every two minutes, so that they do not fill the timeline."""
 
 
 class Simulation:

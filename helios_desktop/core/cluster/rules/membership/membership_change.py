@@ -82,7 +82,7 @@ RULE = Rule(
     advice=(
         Step(
             "Start each new member before the next change.",
-            "Unless it is a learner, it already counts towards the quorum.",
+            "If it is a voting member, it already counts towards the quorum.",
             Query.MEMBER_LIST,
         ),
     ),

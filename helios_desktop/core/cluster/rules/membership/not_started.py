@@ -30,7 +30,7 @@ RULE = Rule(
     begins="The member was added",
     ends="The member joined",
     advice=(
-        Step("Start the new member.", "Unless it is a learner, it already counts towards the quorum."),
+        Step("Start the new member.", "If it is a voting member, it already counts towards the quorum."),
         Step("If it was added by mistake, remove it again.", link=Procedure.CHANGE_MEMBERS),
     ),
     review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),

@@ -1,0 +1,81 @@
+"""The export for people: what it covers, and a table in which repeats are grouped as in the window."""
+
+import re
+from collections.abc import Iterator
+from datetime import tzinfo
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.export.csv_columns import subjects_of
+from helios_desktop.core.export.event_source import SourceReader
+from helios_desktop.core.export.meta import ExportMeta, missing_periods
+from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.formatting import count_text, date_time_text, plain_numbers
+from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.timeline.filter_text import filter_text
+from helios_desktop.core.timeline.grouping import group_repeats
+from helios_desktop.core.timeline.index import without_range
+from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Row, RowKind
+
+TABLE_HEAD: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
+_MAX_GAPS: Final = 20
+_MAX_CELL: Final = 1_000
+_GROUPED_AT_ONCE: Final = 50_000
+"""A week with its periodic messages would not fit into memory."""
+_MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # within a word, _ is no markup
+_WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
+_LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
+"""What tickets and chats make a link of: a URL, a mail address, a mention or a domain."""
+
+
+def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
+    """Return the lines that name cluster, range, filter and gaps, and the head of the table. None is local time."""
+    span = " to ".join(date_time_text(at_ns, zone, with_zone=True) for at_ns in meta.span_ns or ())
+    gaps = [f"{date_time_text(since_ns, zone)}, {reason}" for since_ns, reason in missing_periods(meta)]
+    if len(gaps) > _MAX_GAPS:
+        gaps[_MAX_GAPS:] = [f"and {count_text(len(gaps) - _MAX_GAPS)} more, which a JSON export lists"]
+    if meta.dropped_events:
+        gaps.append(f"Retention had deleted {count_text(meta.dropped_events, 'older event')}.")
+    lines = [
+        f"# Timeline of {_escaped(meta.cluster or 'a cluster')}",
+        "",
+        f"- Range: {span or 'nothing was recorded'}",
+        f"- Filter: {_escaped(_query_text(meta.query or Query(ALL_KINDS)))}",
+        "- Gaps:" if gaps else "- Gaps: none",
+        *(f"  - {_escaped(gap)}" for gap in gaps),
+        "",
+        TABLE_HEAD,
+    ]
+    return "\n".join(lines)
+
+
+def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
+    """Yield a line of the table for each group of rows, oldest first. A `zone` of None is local time."""
+    rows = (replace(row, nodes=subjects_of(row, event)) for row, event in reader.rows())
+    while some := list(islice(rows, _GROUPED_AT_ONCE)):
+        yield from (markdown_line(group.row, zone) for group in reversed(group_repeats(some, zone)))
+
+
+def markdown_line(row: Row, zone: tzinfo | None) -> str:
+    """Return one line of the table. Markup and links from a server are inactive."""
+    text = f"Note: {row.text}" if row.note and row.note.text else row.text
+    cells = date_time_text(row.at_ns, zone), row.severity.name.lower(), ", ".join(row.nodes), text, row.duration
+    return f"| {' | '.join(map(_escaped, cells))} |\n"
+
+
+def _query_text(query: Query) -> str:
+    usual = {ALL_KINDS: "all rows", DEFAULT_KINDS: "all rows except periodic messages and minor events"}
+    kinds = usual.get(query.listed_kinds) or names_text([kind.label for kind in RowKind if kind in query.kinds])
+    typed = filter_text(without_range(query.filter))
+    return f"{kinds}, matching “{typed}”" if typed else kinds
+
+
+def _escaped(text: str) -> str:
+    return _WORD_OR_SIGN.sub(_inactive, one_line(plain_numbers(text), _MAX_CELL))
+
+
+def _inactive(word: re.Match[str]) -> str:
+    # Some renderers look for links after they have removed the backslashes, but none does so in code.
+    return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])

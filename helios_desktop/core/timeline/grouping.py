@@ -1,0 +1,110 @@
+"""Groups repeated rows and names the days, for the window and for Markdown. The other exports keep every row."""
+
+from collections.abc import Iterable, Sequence
+from itertools import groupby
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.formatting import Zone, count_text, date_text, day_text, row_time_text, time_text
+from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.row import Row, RowKind
+
+REPEAT_NS: Final = 300 * NS
+"""The longest pause after which the same error still counts as a repeat."""
+_ELECTION_NS: Final = 30 * NS
+"""The longest pause between two changes of role in one election: several times the usual election timeouts."""
+_LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
+
+
+class RowGroup(NamedTuple):
+    """One line of a list.
+
+    Attributes:
+        row: What the line shows. It has the time and the event of the group's first row, or of the won election.
+        rows: The rows that it stands for, newest first. There is only one if nothing repeats.
+    """
+
+    row: Row
+    rows: tuple[Row, ...]
+
+
+def group_repeats(rows: Iterable[Row], zone: Zone) -> list[RowGroup]:
+    """Group repeated timeline rows for display.
+
+    The same error of the same node joins its first row, whatever lies between. Changes of role join their election.
+    Snapshots share a row until a fault, an outage, an election or a change of membership. Other events only join a
+    neighbour with the same text.
+
+    Args:
+        rows: Timeline rows in any order.
+        zone: The time zone for the times in the texts, and for midnight. A group never spans two days.
+
+    Returns:
+        The groups, newest first. Every row is in exactly one group.
+    """
+    days = groupby(sorted(rows, key=attrgetter("position")), lambda row: date_text(row.at_ns, zone))
+    groups = (RowGroup(_summary(group, zone), tuple(group[::-1])) for _day, own in days for group in _groups(own))
+    return sorted(groups, key=lambda group: group.row.position, reverse=True)
+
+
+def _groups(rows: Iterable[Row]) -> list[list[Row]]:
+    groups: list[list[Row]] = []
+    latest: dict[object, list[Row]] = {}
+    previous = winner = None
+    for row in rows:
+        subject = row.kind if row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS} else (row.kind, row.nodes, row.text)
+        if subject not in latest or not _continues(row, latest[subject][-1], previous, winner):
+            groups.append([])
+            latest[subject] = groups[-1]
+            winner = None if row.kind is RowKind.ELECTIONS else winner
+        latest[subject].append(row)
+        if row.kind in _LANDMARKS:
+            latest.pop(RowKind.SNAPSHOTS, None)
+        previous, winner = row, row if row.is_election else winner
+    return groups
+
+
+def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) -> bool:
+    """Return whether a row joins the group that ends with `last`. `winner` has ended the latest election, if any."""
+    pause_ns = row.at_ns - last.at_ns
+    match row.kind:
+        case RowKind.SNAPSHOTS:
+            return True
+        case RowKind.ERRORS:
+            return pause_ns <= REPEAT_NS
+        case RowKind.ELECTIONS:
+            # The losers learn of the result after the winner does.
+            is_same = winner is None or (not row.is_election and row.term is not None and row.term == winner.term)
+            return is_same and pause_ns <= _ELECTION_NS
+        case _:
+            return last is previous and row.event is not None and not (row.kind in _LANDMARKS or row.duration_ns)
+
+
+def _summary(rows: Sequence[Row], zone: Zone) -> Row:
+    first = rows[0]
+    if len(rows) == 1:
+        back = "" if first.back_ns is None else f"Back at {row_time_text(first.back_ns, first.at_ns, zone)}."
+        return replace(first, rest=f"{back} {first.rest}".strip()) if back else first
+    nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
+    until, main = f"until {time_text(rows[-1].at_ns, zone)}", next((row for row in rows if row.is_election), first)
+    row = replace(main, key=f"group {first.key}", nodes=nodes)
+    if row.kind is RowKind.SNAPSHOTS:
+        rest = f"of {members_text(nodes)}, {until}" if nodes else until
+        return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
+    if row.kind is RowKind.ELECTIONS:
+        more = f"and {count_text(len(rows) - 1, 'other change')} of role{'' if main.is_election else f' {until}'}"
+        return replace(row, rest=f"{row.rest} ({more})".lstrip())
+    times = count_text(len(rows), "time")
+    if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first
+        return replace(row, subject=f"{row.subject[:-1]} {times}:", rest=f"{row.rest} ({until})")
+    return replace(row, rest=f"{row.rest} ({times} {until})".lstrip())
+
+
+def day_heading(row: Row, above: Row | None, zone: Zone) -> str:
+    """Return the heading above a row, such as `29 Dec`; "" if the row above it is of the same day."""
+    if above is not None and date_text(above.at_ns, zone) == date_text(row.at_ns, zone):
+        return ""
+    return day_text(row.at_ns, zone)

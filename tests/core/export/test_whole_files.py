@@ -1,0 +1,88 @@
+"""Each format and the report, compared whole. After an intended change, copy the new file, and read the difference."""
+
+import re
+from datetime import timedelta, timezone
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.rules.catalog import rules_for
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.version import program_version
+from helios_desktop.core.timeline.row import Query
+from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.reports import record, report
+
+EXPECTED = Path(__file__).parents[2] / "fixtures" / "exports"
+ZONE = timezone(timedelta(hours=1))
+START_NS = FoldDriver().now_ns
+RANGE = EventFilter(since_ns=START_NS + 8 * NS, until_ns=START_NS + 118 * NS)
+WORDS_OF_ETCD = re.compile(r"etcd|\bWAL\b|fsync|backend|defrag|quota|kube|revision", re.IGNORECASE)
+
+
+def run(driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
+    for _period in range(seconds // 5):
+        driver.beat(leader, term, 1_000 + (driver.now_ns - START_NS) // NS, but=but)
+        driver.wait(5)
+
+
+@pytest.fixture(scope="module")
+def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Give a recording with repeats, a lost connection to two nodes, an election, a note, and rows outside `RANGE`."""
+    driver = three_live()
+    driver.frame("node1", "error", {"error": "before the range"})
+    run(driver, 10)
+    for number, node in enumerate(THREE):
+        driver.frame("node1", "error", {"error": "disk | full"})
+        driver.frame(node, "snapshot", {"index": 1_000 + number})
+        run(driver, 5)
+    for node in THREE[1:]:
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    driver.wait(2)
+    driver.live(*THREE[1:])
+    run(driver, 20)
+    driver.phase("node1", Phase.BACKOFF, Cause.REFUSED, 1)
+    driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
+    driver.wait(1)
+    driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
+    run(driver, 20, "node2", 2, but=("node1",))
+    driver.live("node1")
+    run(driver, 55, "node2", 2)
+    driver.frame("node1", "error", {"error": "after the range"})
+    path = record(tmp_path_factory.mktemp("night") / "night.helios", driver.observations)
+    add_note(path, new_note("Switch replaced", START_NS + 200 * NS, START_NS + 80 * NS))
+    return path
+
+
+def assert_is_expected(path: Path) -> None:
+    text = path.read_bytes().decode().replace(program_version(), "VERSION")
+    path.write_bytes(re.sub(r"(?s)(?<=<style>).*?(?=</style>)|(?<=VERSION on )[^<]*", "…", text).encode())
+    assert path.read_text("utf-8") == (EXPECTED / path.name).read_text("utf-8"), f"the new file is {path}"
+
+
+@pytest.mark.parametrize("file_format", Format)
+def test_export(night: Path, file_format: Format) -> None:
+    path = night.with_name(f"{file_format.name.lower()}{file_format.suffix}")
+    request = ExportRequest(file_format, START_NS + 300 * NS, Query(filter=RANGE), ZONE)
+    write_export(path, EventSource(night), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    assert_is_expected(path)
+
+
+def test_report(night: Path) -> None:
+    report(night, zone=ZONE, since_ns=RANGE.since_ns, until_ns=RANGE.until_ns)
+    assert_is_expected(night.with_suffix(".html"))
+
+
+def test_helios_gets_no_words_of_etcd(tmp_path: Path) -> None:
+    driver = three_live()
+    run(driver, 30)
+    assert WORDS_OF_ETCD.findall(report(record(tmp_path / "calm.helios", driver.observations)).one("body").text) == []
+    steps = (step for rule in rules_for(HELIOS_SOURCE) for step in (*rule.advice, *(rule.review or ())))
+    assert [step for step in steps if WORDS_OF_ETCD.search(step.what + step.why)] == []

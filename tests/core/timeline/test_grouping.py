@@ -1,0 +1,76 @@
+"""What differs has its own row, what repeats shares one, and nothing is lost."""
+
+from datetime import UTC
+from itertools import accumulate, pairwise
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
+from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats
+from helios_desktop.core.timeline.row import Query, Row, RowKind
+from tests.support.fold_driver import three_live
+from tests.support.timelines import followed, recorded, rows_of
+
+LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
+KINDS = st.sampled_from(RowKind) | st.sampled_from([RowKind.ERRORS, RowKind.SNAPSHOTS, RowKind.ELECTIONS])
+
+
+@given(st.lists(st.tuples(st.sampled_from([0, 1, 200, 301]), KINDS, st.sampled_from("ab")), max_size=25))
+def test_each_row_is_in_one_group_and_only_repeats_share_one(drawn: list[tuple[int, RowKind, str]]) -> None:
+    times_ns = accumulate(pause_s * NS for pause_s, _kind, _text in drawn)
+    rows = [
+        Row(key=str(number), at_ns=at_ns, kind=kind, type="", subject=text, event=number, is_new_leader=text == "a")
+        for number, (at_ns, (_pause_s, kind, text)) in enumerate(zip(times_ns, drawn, strict=True))
+    ]
+    groups = group_repeats(rows[::-1], UTC)
+    assert sorted((row for group in groups for row in group.rows), key=lambda row: row.position) == rows
+    assert [group.row.event for group in groups[::-1] if group.row.is_election] == [
+        row.event for row in rows if row.is_election
+    ]
+    group_of = {row: number for number, group in enumerate(groups) for row in group.rows}
+    for text in "ab":
+        for first, second in pairwise(row for row in rows if (row.kind, row.text) == (RowKind.ERRORS, text)):
+            assert (group_of[first] == group_of[second]) is (second.at_ns - first.at_ns <= REPEAT_NS)
+    for first, second in pairwise(row for row in rows if row.kind is RowKind.SNAPSHOTS):
+        between = {row.kind for row in rows[first.event : second.event]}
+        assert (group_of[first] == group_of[second]) is between.isdisjoint(LANDMARKS)
+    for shown, own in groups:
+        assert {row.kind for row in own} == {shown.kind}
+        assert len(own) == 1 or shown.kind not in LANDMARKS - {RowKind.ELECTIONS}
+        assert len({row.text for row in own}) == 1 or shown.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS}
+
+
+def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -> None:
+    driver = three_live()
+    for change in ("2 Candidate 2", "2 Leader 2", "1 Follower 2", "3 Candidate 3", "3 Leader 3", "1 Candidate 4"):
+        node, role, term = change.split()
+        driver.wait(1)
+        driver.frame(f"node{node}", "state_change", {"old_state": "", "new_state": role, "term": int(term)})
+    with recorded(driver.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(driver.observations)):
+            groups = group_repeats(rows_of(timeline, Query(frozenset({RowKind.ELECTIONS}))), UTC)
+            assert [group.row.text for group in groups] == [
+                "node1 became candidate, term 4",
+                "node3 became leader, term 3 (and 1 other change of role)",
+                "node2 became leader, term 2 (and 2 other changes of role)",
+            ]
+            assert [timeline.count_elections(parse_filter(text)) for text in ("", "node:node3", "-node2")] == [2, 1, 1]
+
+
+@pytest.mark.parametrize(
+    ("text", "left"),
+    [("-disk", ["full queue"]), ("disk -FULL", ["disk slow"]), ('-"disk full"', ["disk slow", "full queue"])],
+)
+def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> None:
+    driver, chosen = three_live(), parse_filter(text)
+    for error in ("disk full", "disk slow", "full queue"):
+        driver.frame("node1", "error", {"error": error})
+    assert parse_filter(filter_text(chosen)) == chosen
+    with recorded(driver.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(driver.observations)):
+            assert timeline.counts(chosen)[RowKind.ERRORS] == len(left)
+            assert [row.rest for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS}), chosen))] == left

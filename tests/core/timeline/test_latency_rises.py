@@ -1,0 +1,75 @@
+"""A large rise in the guide's `latency` is one row, which leads to the message with its figure."""
+
+from collections.abc import Iterable
+from itertools import accumulate
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.graphs.query import read_message
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.timeline import Timeline
+from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.timelines import followed, journal_of, recorded, rows_of
+
+CALM = [2.5] * 5
+
+
+def sent(averages_ms: Iterable[float], calls: int = 0) -> Guide:
+    """Return a server that has sent these averages, with so many new `calls` each."""
+    guide = Guide()
+    for number, average_ms in enumerate(averages_ms):
+        stats = {"count": 100 + calls * number, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
+        guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+        guide.run(5)
+    return guide
+
+
+def rises(timeline: Timeline) -> list[Row]:
+    return [row for row in rows_of(timeline) if row.type.startswith("latency")]
+
+
+def test_rise_has_its_peak_its_duration_and_its_message_but_is_no_incident(tmp_path: Path) -> None:
+    guide = sent([*CALM, 60, 103, 40, 70, *CALM])
+    with recorded(guide.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(guide.observations)):
+            (row,) = rises(timeline)
+            assert (
+                plain_numbers(f"{row.text} {row.duration}")
+                == "Latency of append_entries on node1 rose to 103 ms (usually 2.5 ms). 20 s"
+            )
+            event = timeline.event(row.event or 0)
+            assert event is not None
+            assert '"avg_value_ms": 103' in event.observation.text
+            assert timeline.incidents() == []
+
+
+@pytest.mark.parametrize("averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900]], ids=str)
+def test_small_rise_or_unknown_usual_value_has_no_row(averages_ms: list[float]) -> None:
+    assert rises(followed(sent(averages_ms).observations)) == []
+
+
+def test_rise_lasts_through_a_checkpoint_but_not_beyond_its_connection() -> None:
+    guide = sent([*CALM, 900, 800])
+    assert [row.is_lasting for row in rises(followed(guide.observations))] == [True]
+    assert restore(store(guide.state)).observers[GATEWAY].latency_levels == guide.observer(GATEWAY).latency_levels
+    guide.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, 1)
+    guide.wait(30)
+    (row,) = rises(followed(guide.observations))
+    assert (row.is_lasting, plain_numbers(row.duration), row.rest) == (False, "> 5 s", "Its end was not recorded.")
+
+
+def test_rise_in_totals_is_found_and_its_calculation_is_shown(tmp_path: Path) -> None:
+    means_ms = [*[2.125] * 7, 102.125, 2.125]
+    guide = sent((total / count for count, total in enumerate(accumulate(means_ms), 1)), calls=100)
+    (row,) = rises(followed(guide.observations))
+    assert "rose to 102 ms" in plain_numbers(row.text)
+    assert guide.latency("append_entries", "avg").values.max() == 14.625
+    with journal_of(guide.observations, tmp_path / "a.journal") as reader:
+        found = read_message(reader, SeriesKey("rpc_range", "append_entries", "interval mean"), row.at_ns)
+    assert found is not None
+    assert plain_numbers(found[1]).endswith("(800 × 14.625 - 700 × 2.125) ms / 100 new calls ≈ 102 ms")
