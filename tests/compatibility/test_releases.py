@@ -61,7 +61,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     replay, warning = await Opener(release).open(path, 0)
     await replay.close()
     assert not warning
-    assert "earlier version" in replay.remarks[-1]
+    assert not any("--reanalyze" in remark for remark in replay.remarks)
     assert plain_facts(replay.recording_path) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
     assert api.read_recording(replay.recording_path).incidents
     assert path.read_bytes() == before

@@ -9,7 +9,6 @@ from helios_desktop.core.export.csv_columns import spreadsheet_time, table_line
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.formatting import TimeStyle, moment, plain_numbers
-from helios_desktop.core.model.timestamps import NS
 
 
 def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str) -> str:
@@ -25,7 +24,7 @@ def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str
     for at_s, row in zip(times_s.tolist(), table.T, strict=True):
         check_cancelled()
         # The clocks can change within the range, but spreadsheets take a time with an offset for text.
-        at = moment(round(at_s * NS), times)
+        at = moment(round(at_s * 1e6) * 1_000, times)
         values = ("" if math.isnan(value) else repr(value) for value in row.tolist())
         lines.append(separator.join((at.isoformat(" ", "milliseconds"), *values, spreadsheet_time(at))) + "\r\n")
     return "".join(lines)

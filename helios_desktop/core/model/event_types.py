@@ -337,7 +337,9 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         synonyms="slow spike",
     ),
     "latency_rise_ended": EventType(
-        Severity.INFO, "The latency that {node} reports has fallen again, or its reports have ended."
+        Severity.INFO,
+        "The latency that {node} reports has fallen again, or its reports have ended. "
+        "The row of the rise has its peak.",
     ),
     "cluster_reset": EventType(
         Severity.WARNING,

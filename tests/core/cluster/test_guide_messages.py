@@ -100,7 +100,7 @@ def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], N
     ended_s = guide.now_ns / NS
     end(guide)
     guide.run(60)
-    assert {key.kind for key, series in guide.series.items() if series.last_s <= ended_s} == set(kinds.split())
+    assert {key.kind for key, series in guide.series.items() if series.last_s <= ended_s} == {*kinds.split(), "held"}
 
 
 def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -> None:

@@ -69,7 +69,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
-    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding around this time"
+    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding (approximate time)"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")

@@ -72,4 +72,4 @@ def test_rise_in_totals_is_found_and_its_calculation_is_shown(tmp_path: Path) ->
     with journal_of(guide.observations, tmp_path / "a.journal") as reader:
         found = read_message(reader, SeriesKey("rpc_range", "append_entries", "interval mean"), row.at_ns)
     assert found is not None
-    assert plain_numbers(found[1]).endswith("(800 × 14.625 - 700 × 2.125) ms / 100 new calls ≈ 102 ms")
+    assert found[1].endswith("(800 × 14.625 − 700 × 2.125) ms / 100 new calls ≈ 102\xa0ms")

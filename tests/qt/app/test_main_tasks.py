@@ -88,7 +88,7 @@ async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host
     await until(lambda: "became leader, term 6" in timeline(window))
     for row in (
         "node1 took a snapshot at index 1000: 1.05 MB in 150 ms",
-        "node4 was added to the cluster at localhost:8004",
+        "node4 was added to the cluster (address localhost:8004)",
         "node1 reported an error: Failed to retrieve cluster status",
     ):
         assert row in timeline(window)

@@ -11,7 +11,7 @@ from helios_desktop.core.graphs.definitions import measured_graphs, metric_graph
 from tests.support.fakes import FakeCluster
 
 
-@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "messages"}))
+@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "held", "messages"}))
 def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: FakeCluster, kind: SeriesKind) -> None:
     series, book = Series(), live.monitor.series
     key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")

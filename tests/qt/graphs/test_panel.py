@@ -329,8 +329,8 @@ async def test_graph_is_copied_as_data_and_as_picture(
     actions.copy_data(graph(panel))
     await panel.tasks.wait()
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
-    assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
+    assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)\tTime without offset"
+    assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0\t2023-11-14 22:13:30.000"
     actions.copy_picture(graph(panel))
     picture, area = QGuiApplication.clipboard().image(), panel.drawn[0].area.toRect()
     assert picture.width() >= panel.width()

@@ -221,7 +221,7 @@ def test_narrow_axis_has_several_times(panel: GraphsPanel, live: FakeCluster, sp
 def test_copied_times_keep_their_offsets_when_summer_time_ends() -> None:
     samples = Samples(np.array([1_698_539_400.0, 1_698_543_000.0]), np.ones(2), np.empty(0))
     assert graph_table({"a": samples}, TimeStyle.LOCAL, "\t").splitlines()[1:] == [
-        f"2023-10-29 02:30:00.000+0{hours}:00\t1.0" for hours in (2, 1)
+        f"2023-10-29 02:30:00.000+0{hours}:00\t1.0\t2023-10-29 02:30:00.000" for hours in (2, 1)
     ]
 
 

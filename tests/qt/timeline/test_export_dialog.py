@@ -110,7 +110,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     assert head.split() == ["time", "node", "summary"]
     assert first.endswith("p0 was added to the cluster.")
     await settled()
-    assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 10 columns"
+    assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 12 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
@@ -289,7 +289,7 @@ async def test_scopes_say_what_is_written_and_widen_it(qtbot: QtBot, monitor: Mo
     assert [(scope.text(), count.text()) for scope, count in zip(dialog.scopes, dialog.counts, strict=True)] == [
         ("Elections and membership with “added”, 22:13:19 to 22:13:21", "1 row"),
         ("Elections and membership with “added”, in the whole recording", "2 rows"),
-        ("Everything recorded, with periodic messages and steps", "5 rows"),
+        ("Everything recorded, with periodic messages and minor events", "5 rows"),
     ]
 
 
@@ -309,7 +309,7 @@ async def test_suffix_chooses_the_format_and_both_folder_and_format_are_remember
 ) -> None:
     settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
     await save(dialog_of(qtbot, monitor, settings=settings), tmp_path / "a.MD")
-    assert (tmp_path / "a.MD").read_text("utf-8").startswith("| Time |")
+    assert (tmp_path / "a.MD").read_text("utf-8").startswith("# Timeline of")
     again = dialog_of(qtbot, monitor, settings=settings)
     offered = Path(again.path.text())
     assert (offered.parent, offered.suffix, again.format) == (tmp_path, ".md", Format.MARKDOWN)

@@ -113,7 +113,7 @@ async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -
     user.click(driver.header.chips.more)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
-    user.choose(menu, "Steps")
+    user.choose(menu, "Minor events")
     await driver.settle()
     assert [row for row in driver.panel.page.rows if row.type == "connection"]
     assert driver.header.chips.buttons[RowKind.STEPS].isVisible()
