@@ -361,7 +361,8 @@ class GraphCanvas(QWidget):
         if self._plot_px != width:  # other names or labels need another width
             self.redraw()
         text = "; ".join(graph.text for graph in self.graphs)
-        if text != self.accessibleDescription():
+        # A screen reader says each change of the widget with the focus. At a selected time, the values stand still.
+        if text != self.accessibleDescription() and (self.pinned_ns is not None or not self.hasFocus()):
             self.setAccessibleDescription(text)
         self._lay_out()
         self.update()

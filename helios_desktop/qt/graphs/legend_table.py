@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
-_COLUMNS: Final = ("at 00:00", "000000", "000000")
+_COLUMNS: Final = ("at 00:00:00", "000000", "000000")
 """The columns of values have room for these texts at least."""
 _VALUE: Final = 1
 _PEAK: Final = 3
@@ -111,6 +111,7 @@ class LegendTable(QTableWidget):
         is_hidden = graph.isolated not in (None, row.line.name)
         has_stroke = _has_strokes(style) and row.line.is_member
         room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
+        room -= _SCROLL_BAR_PX if self.verticalScrollBar().isVisible() else 0
         statistic = row.line.name.removeprefix(row.line.member)
         name = fit_name(style.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
         values = (row.value, row.usual, row.peak)

@@ -105,6 +105,14 @@ class GraphSelection:
         peaks = [line.visible.values.max() for line in graph.read_lines if len(line.visible.values)]
         return f"peak {graph.definition.value_text(float(max(peaks)))}" if peaks else ""
 
+    def default_latency(self, data: VisibleData) -> GraphRow:
+        """Return the latency graph of all nodes for `data`, whatever the user has chosen to see."""
+        keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        firsts = (latency_graph(keys, rpc, statistics[0]) for rpc, statistics in self.latencies.items())
+        graph = GraphRow(next(firsts, self.graphs[self.latency].definition))
+        graph.update(data._replace(node=None))
+        return graph
+
     def _statistic_of(self, rpc: str) -> str:
         statistics = self.latencies.get(rpc) or ["p99"]
         return self._choice.statistic if self._choice.statistic in statistics else statistics[0]

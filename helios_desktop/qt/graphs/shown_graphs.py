@@ -49,7 +49,7 @@ class ShownGraphs(QObject):
     @property
     def wanted(self) -> list[GraphRow]:
         """The graphs that would be shown if there were room for all."""
-        keys = self.keys if self.follower is None else (LAG, self._selection.latency)
+        keys = self.keys if self.follower is None else (self._selection.latency, LAG)
         return [self._selection.graphs[key] for key in keys]
 
     @property

@@ -21,6 +21,7 @@ from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
+from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch
@@ -98,7 +99,9 @@ class SettingRow(QWidget):
         row.addWidget(widget, 0, Qt.AlignmentFlag.AlignTop)
         if self.setting.unit or isinstance(widget, Switch):
             unit = make_label(self.setting.unit, kind="dim")
-            unit.setFixedWidth(_NARROW_PX - GAP - widget.sizeHint().width() if isinstance(widget, Switch) else 40)
+            unit.setFixedWidth(
+                _NARROW_PX - GAP - widget.sizeHint().width() if isinstance(widget, Switch) else scaled(40)
+            )
             row.addWidget(unit)
         return row
 

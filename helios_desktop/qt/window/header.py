@@ -78,6 +78,7 @@ class Header(QFrame):
         self.summary: Headline | None = None
         """What happened in the recording; None until that is known."""
         self._announced: object = None
+        self._announcement = ""
         self._level = Health.UNKNOWN
         self.heading = Heading()
         self.cluster = ToolButton(kind="title", opens=True)
@@ -204,10 +205,13 @@ class Header(QFrame):
     def _announce(self, health: ClusterHealth) -> None:
         """Announce a new state, but not the figures that change while it lasts."""
         faults = [(finding.cause, finding.nodes) for finding in health.findings]
-        state = self.summary if self._view.is_whole_recording else (self._level, health.leader, faults)
-        if state != self._announced and self.headline.text:
-            self._announced = state
-            announce(self, f"{self.headline.text}. {self.headline.sentence}")
+        observers = self._view.state.observers.values() if self._level is Health.UNKNOWN else ()
+        logins = [observer.name for observer in observers if needs_sign_in(observer)]
+        state = self.summary if self._view.is_whole_recording else (self._level, health.leader, faults, logins)
+        text = f"{self.headline.text}. {self.headline.sentence}"
+        if state != self._announced and text != self._announcement and self.headline.text:
+            self._announced, self._announcement = state, text
+            announce(self, text)
 
     def _offer_selected_time(self) -> None:
         view, at_ns = self._view, self._view.navigator.selected_ns

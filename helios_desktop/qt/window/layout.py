@@ -78,7 +78,9 @@ def share_height(room: int, graphs: int, measures: Measures, *, is_incident: boo
 
 def graph_list_width(width: int) -> int:
     """Return the width of *Custom metrics* and *More graphs* in a window of this width; 0 if there is no room."""
-    return 0 if width < _GRAPH_LIST_FROM_PX else min(round(width * _GRAPH_LIST_SHARE), _MAX_GRAPH_LIST_PX)
+    return (
+        0 if width < scaled(_GRAPH_LIST_FROM_PX) else min(round(width * _GRAPH_LIST_SHARE), scaled(_MAX_GRAPH_LIST_PX))
+    )
 
 
 def save_geometry(settings: QSettings, window: QMainWindow) -> None:

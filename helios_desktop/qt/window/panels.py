@@ -109,9 +109,8 @@ class Panels(QWidget):
         charts, replay, totals = self.charts, self._view.replay, self.timeline.totals
         if replay is None or not self._view.is_file:
             return
-        latency = next((graph for graph in charts.graphs if graph.definition.key == charts.selection.latency), None)
-        if latency and not charts.is_loading and charts.range.is_whole:
-            self._peak = peak_of(latency)
+        if not charts.is_loading and charts.range.is_whole:
+            self._peak = peak_of(charts.selection.default_latency(charts.data))
         length_ns = replay.last_ns - replay.first_ns
         summary = None if totals is None else summarize(totals, self.timeline.incidents(), self._peak, length_ns)
         self.header.summary = summary and summary._replace(text=self._view.names.shorten(summary.text))

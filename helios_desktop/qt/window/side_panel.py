@@ -7,7 +7,7 @@ from PySide6.QtGui import QFont, QHideEvent, QKeyEvent
 from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QSplitter, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
-from helios_desktop.qt.style.measures import MARGIN, measures_for
+from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
@@ -92,7 +92,8 @@ class SidePanel(QFrame):
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
         self.setMaximumWidth(width if most < MIN_PX else most)
         chosen = int(str(self._settings.value(_SETTING, measures_for(width).inspector, int)))
-        own = MIN_PX if isinstance(self._stack.currentWidget(), DemoPanel) else max(MIN_PX, min(chosen, most))
+        wanted = scaled(MIN_PX) if isinstance(self._stack.currentWidget(), DemoPanel) else chosen
+        own = max(MIN_PX, min(wanted, most))
         self.splitter.refresh()  # shows the handle now, so that the graphs are resized only once
         self.splitter.setSizes([width - own - self.splitter.handleWidth(), own])
 

@@ -205,7 +205,7 @@ def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewCon
     show(view, live.monitor)
     view.open_node("node2")
     assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
-    assert [graph.definition.title for graph in drawn(panel).graphs] == ["Lag", "Latency p99"]
+    assert [graph.definition.title for graph in drawn(panel).graphs] == ["Latency p99", "Lag"]
     assert {name for _at_s, name, _value in samples(panel, "lag")} == {"node2"}
     view.open_node("node1")  # the leader
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]

@@ -9,7 +9,7 @@ import pytest
 from PySide6.QtCore import QPoint, QRect
 from PySide6.QtWidgets import QAbstractButton, QApplication, QLabel, QWidget
 
-from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.widgets import announcements
@@ -147,6 +147,10 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     navigator.select_time(None)
     await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
     assert (" ".join(header.headline.text.split()), charts.range.is_whole) == (headline, True)
+    summary = header.headline
+    charts.choose_latency("append_entries", "min")
+    settle(window)
+    assert header.headline == summary
     user.click(charts, drawn(charts).drawn[0].area.center().toPoint())
     await until(lambda: replay.now_ns() == navigator.selected_ns)
     assert 400 <= (window.view.state.nodes["node1"].commit_index or 0) <= 550
@@ -179,3 +183,18 @@ async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(
     assert reason in why
     assert '"blue"' in message
     assert window.panels.inspector.origin.text().startswith("From node1 at")
+
+
+async def test_failed_login_is_announced(
+    window: MainWindow, fake: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    said: list[str] = []
+    monkeypatch.setattr(
+        announcements, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+    )
+    fake.phase("node1", Phase.CONNECTING)
+    show(window.view, fake.monitor)
+    window.pacer.refresh()
+    fake.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    window.pacer.refresh()
+    assert sum("Login failed" in text for text in said) == 1
