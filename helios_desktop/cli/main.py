@@ -12,7 +12,7 @@ import click
 
 from helios_desktop.cli.commands import window
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.options import LOG_LEVEL
+from helios_desktop.cli.options import LOG_LEVEL, SectionedCommand
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
@@ -58,7 +58,7 @@ def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
     check_option_values(command, args)
 
 
-class _Program(click.Group):
+class _Program(SectionedCommand, click.Group):
     """Runs the command that the first argument names. Any other command line is that of the window."""
 
     allow_extra_args = False

@@ -1,13 +1,13 @@
 """Options that several commands have, and the types of their values. Times and SOURCE have files of their own."""
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
-from helios_desktop.cli.exit_codes import MEANINGS
+from helios_desktop.cli.exit_codes import MEANINGS, ExitCode
 from helios_desktop.core.system.log_file import LEVELS
 
 Callback = Callable[..., Any]
@@ -17,17 +17,64 @@ FILE: Final = click.Path(readable=False, path_type=Path)
 """Not checked here: a file error has the exit code 1, and the command knows what to advise."""
 LOG_LEVEL: Final = "helios_desktop.log_level"
 """The key of `--log-level` in the `meta` of click's context."""
+_SECTIONS: Final = {
+    "Options": "",
+    "Login": "--user --password-file --token-file",
+    "Demo": "--demo --nodes --seed --speed --random-faults",
+    "Screenshot": "--screenshot --after --size",
+    "Other options": "--theme --connect --reanalyze --log-level --version --help",
+    "TLS": "--ca-file --cert --key --tls-server-name --insecure-skip-tls-verify --allow-plain-text",
+    "etcd": "--endpoints --metrics-port --jump-host",
+}
+"""The sections of `--help` with their options. The first has all others, which are the command's own."""
+_OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
 
 
-def command(name: str) -> Callable[[Callback], click.Command]:
-    """Declare a command like `click.command`, and add `--log-level` and the exit codes.
+class EtcdOption(click.Option):
+    """An option that is only for etcd, although other commands have one of the same name for any cluster."""
+
+
+def _section_of(option: click.Parameter) -> str:
+    titles = (title for title, names in _SECTIONS.items() if not set(option.opts).isdisjoint(names.split()))
+    return "etcd" if isinstance(option, EtcdOption) else next(titles, "Options")
+
+
+class SectionedCommand(click.Command):
+    """A command whose help has its options in sections, those that most users need first."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the subcommands, if there are any, and each section that has an option."""
+        if isinstance(self, click.Group):
+            self.format_commands(ctx, formatter)
+        options = [option for option in self.get_params(ctx) if isinstance(option, click.Option)]
+        options.sort(key=lambda option: not option.required)
+        for title in _SECTIONS:
+            records = (option.get_help_record(ctx) for option in options if _section_of(option) == title)
+            if listed := list(filter(None, records)):
+                with formatter.section(title):
+                    formatter.write_dl(listed)
+
+
+def command(name: str, *, without: Container[str] = ()) -> Callable[[Callback], click.Command]:
+    """Declare a command like `click.command`, and add `--log-level` and the exit codes that it can have.
 
     The function can be a coroutine function. It returns the exit code, or raises `CommandError` or `click.UsageError`.
+
+    Args:
+        name: The word on the command line.
+        without: The titles of the sections of shared options that do not apply, which the help leaves out.
     """
 
     def declare(callback: Callback) -> click.Command:
-        codes = "\n".join(f"{code.value:>5}  {meaning}" for code, meaning in MEANINGS.items())
-        declared = click.command(name, epilog=f"\b\nExit codes:\n{codes}")(callback)
+        declared = click.command(name, SectionedCommand)(callback)
+        connects = any(_section_of(option) == "Login" for option in declared.params)
+        codes = (
+            f"{code.value:>5}  {text}" for code, text in MEANINGS.items() if connects or code not in _OF_CONNECTIONS
+        )
+        declared.epilog = "\n".join(("\b", "Exit codes:", *codes))
+        for option in declared.params:
+            if isinstance(option, click.Option) and _section_of(option) in without:
+                option.hidden = True
         return click.option(
             "--log-level",
             type=click.Choice(LEVELS),

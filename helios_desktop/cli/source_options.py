@@ -32,11 +32,14 @@ from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.sources.registry import source_of_scheme
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
+_LOGIN_HELP: Final = (
+    "A password comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the "
+    "keyring."
+)
 SOURCE_HELP: Final = (
-    "SOURCE is an address like localhost:8080 (a Helios gateway or a recorder) or etcd://10.0.0.1:2379, several of "
-    "them separated by commas, the name of a saved cluster, ssh://[USER@]HOST for etcd on a machine that you can "
-    "reach with ssh, or “etcd” for the one on this machine. A password "
-    "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
+    "SOURCE is the address of a Helios gateway or a recorder, like localhost:8080, several of them separated by "
+    f"commas, or the name of a saved cluster. {_LOGIN_HELP}\n\n"
+    "For etcd, it is etcd://10.0.0.1:2379, ssh://[USER@]HOST, or “etcd” for the one on this machine."
 )
 RECORDING_HELP: Final = f"SOURCE can also be a recording, or {LOGS_HELP}"
 _FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
@@ -172,6 +175,11 @@ def source_argument(callback: Callback) -> Callback:
 def cluster_argument(callback: Callback) -> Callback:
     """Add SOURCE and its options to a command, and pass them as `source`: a live cluster."""
     return _with_source(callback, _require_cluster, SOURCE_HELP)
+
+
+def recorder_argument(callback: Callback) -> Callback:
+    """Add SOURCE and its options to a command, and pass them as `source`: a recorder."""
+    return _with_source(callback, _require_cluster, f"SOURCE is a recorder's address, or its saved name. {_LOGIN_HELP}")
 
 
 def _with_source(callback: Callback, check: Callable[[GivenSource], None], explanation: str) -> Callback:

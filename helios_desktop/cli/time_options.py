@@ -11,7 +11,7 @@ from typing import Final
 
 import click
 
-from helios_desktop.cli.options import Decorator, combined
+from helios_desktop.cli.options import Decorator, EtcdOption, combined
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
@@ -95,6 +95,7 @@ since_in_logs: Final = click.option(
     "--since",
     metavar="T",
     type=instant,
+    cls=EtcdOption,
     help="Begin with etcd's logs, over SSH or on a member: since a time like 10:30, or a time ago like 12h.",
 )
 since_until: Final = combined(

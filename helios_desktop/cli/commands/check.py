@@ -65,6 +65,7 @@ class CheckCommandOptions:
     "--compare-data",
     "compares_data",
     is_flag=True,
+    cls=shared.EtcdOption,
     help="Also compare the data of all etcd members; each of them reads its whole database for that.",
 )
 @cluster_argument

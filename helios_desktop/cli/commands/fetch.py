@@ -19,7 +19,7 @@ from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import ProgressLine, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
+from helios_desktop.cli.source_options import GivenSource, open_cluster_config, recorder_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.files import RecordingError, check_recording
@@ -51,7 +51,7 @@ class FetchOptions:
     overwrites: bool = False
 
 
-@shared.command("fetch")
+@shared.command("fetch", without=("Demo", "etcd"))
 @shared.new_recording
 @click.option(
     "--since",
@@ -62,7 +62,7 @@ class FetchOptions:
 )
 @click.option("--until", metavar="T", type=time_options.instant, help="End, written like --since (default: now).")
 @time_options.utc("Times of day are in UTC instead of local time.")
-@cluster_argument
+@recorder_argument
 async def command(
     *,
     source: GivenSource,

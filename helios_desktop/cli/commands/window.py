@@ -86,6 +86,7 @@ def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, in
       helios-desktop                              the start page
       helios-desktop --demo                       a simulated cluster
       helios-desktop node1:8080 --user admin      a Helios gateway
+      helios-desktop export prod --out night.csv  what the window recorded
       helios-desktop ssh://admin@cp1              a live etcd, over SSH
       helios-desktop cp1.log cp2.log cp3.log      etcd's logs of an incident
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
