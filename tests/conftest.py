@@ -22,6 +22,19 @@ pytest_plugins = ["pytester", "tests.starvation", "tests.tiers"]
 # Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
 sys.dont_write_bytecode = False
 
+# With a folder on the PATH that the user cannot read, a missing program fails with “Permission denied”.
+os.environ["PATH"] = os.pathsep.join(folder for folder in os.get_exec_path() if os.access(folder, os.X_OK))
+for _name in list(os.environ):
+    if _name.upper() in {
+        "HELIOS_PASSWORD",
+        "HELIOS_TOKEN",
+        "HTTP_PROXY",
+        "HTTPS_PROXY",
+        "ALL_PROXY",
+        "QT_SCALE_FACTOR",
+    }:
+        del os.environ[_name]
+
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
     # Qt would split the value at the colon of a drive.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
+from tests.e2e.without_qt import WITHOUT_QT, run
 from tests.support.systems import posix_processes
 
 FAILING = """

@@ -11,18 +11,13 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import Shell
+from tests.e2e.instances import SECOND_START, is_connected, logs
 from tests.support.programs import needs_qt
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, needs_qt]
 
 PASSED_ON = "Helios Desktop is already running, and opens this in its window.\n"
-SECOND_START = """
-from helios_desktop.__main__ import main
-from helios_desktop.qt.app import single_instance
-single_instance.RESPONSE_MS = -1  # no limit: on a busy machine, the first instance responds late
-raise SystemExit(main())
-"""
 
 
 @pytest.fixture
@@ -51,17 +46,9 @@ def has_demo(data: Path) -> bool:
     return any((data / "journals").glob("demo-*.journal"))
 
 
-def is_connected(shell: Shell) -> bool:
-    return any("connection live" in log for log in logs(shell))
-
-
 def start_again(shell: Shell, *arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-W", "error", "-c", SECOND_START, *arguments]
     return subprocess.run(command, env=shell._environment(), capture_output=True, text=True)
-
-
-def logs(shell: Shell) -> list[str]:
-    return [path.read_text("utf-8") for path in shell.home.rglob("*.log")]
 
 
 def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, data: Path) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.conftest import Shell
-from tests.e2e.test_single_instance import SECOND_START, is_connected, logs
+from tests.e2e.instances import SECOND_START, is_connected, logs
 from tests.support.programs import missing, needs_qt, skip_unless_ci
 
 pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.recordings.example import write_example
-from tests.e2e.test_without_qt_or_display import run
+from tests.e2e.without_qt import run
 from tests.support.programs import needs_qt
 
 pytestmark = pytest.mark.slow

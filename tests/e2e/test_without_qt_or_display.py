@@ -8,32 +8,10 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import given_time
+from tests.e2e.without_qt import WITHOUT_QT, run
 from tests.support.programs import needs_qt
-from tests.support.systems import bare_environment
 
 pytestmark = pytest.mark.slow
-
-WITHOUT_QT = """
-import sys
-
-sys.modules |= dict.fromkeys(["PySide6", "shiboken6", "qasync", "pyqtgraph", "dbus_fast"])
-from helios_desktop.__main__ import main
-sys.exit(main())
-"""
-
-
-def run(program: list[str], environment: dict[str, str], folder: Path, for_s: float = 180) -> tuple[int, str, str]:
-    done = subprocess.run(
-        [sys.executable, *program],
-        env=bare_environment(folder) | environment,
-        cwd=folder,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        encoding="utf-8",
-        timeout=for_s,
-    )
-    assert "Traceback" not in done.stderr, done.stderr
-    return done.returncode, done.stdout, done.stderr
 
 
 def test_commands_work_without_qt(tmp_path: Path) -> None:

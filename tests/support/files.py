@@ -3,9 +3,12 @@
 import contextlib
 import sqlite3
 from pathlib import Path
+from typing import Final
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
+
+FIXTURES: Final = Path(__file__).parents[1] / "fixtures"
 
 
 def names_in(folder: Path) -> list[str]:

@@ -3,7 +3,8 @@
 from typing import Any
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, Stat
-from tests.support.fold_driver import FoldDriver
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.support.fold_driver import NS, FoldDriver
 from tests.support.guide_server import EXAMPLES
 
 GATEWAY = "gateway:8080"
@@ -31,3 +32,14 @@ class Guide(FoldDriver):
         series = self.series.get(SeriesKey("rpc_range", rpc, stat))
         assert series is not None
         return series
+
+
+def reconnect(guide: Guide, gap_s: int = 30) -> None:
+    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    guide.wait(gap_s)
+    guide.live(GATEWAY)
+
+
+def restart(guide: Guide) -> None:
+    guide.now_ns += 3 * NS
+    guide.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})

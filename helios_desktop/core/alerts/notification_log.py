@@ -28,7 +28,11 @@ Stage = tuple[bool, Severity, int]
 """How far an alert has come: whether it is resolved, its severity, and how often it was repeated."""
 _NOTHING: Final[Stage] = (False, Severity.INFO, -1)
 _MAX_COUNT: Final = 2**62 - 1
-"""Odd, so that a forged number of votes cannot keep back an end."""
+"""The limit of the counters in the log, which other recorders can write to.
+
+An odd number of votes means that an alert is over. Votes stop rising at this limit, so the limit is odd: otherwise
+a forged entry with the highest number would keep its alert open for ever.
+"""
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
 

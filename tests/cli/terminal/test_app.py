@@ -4,12 +4,12 @@ import dataclasses
 from collections.abc import Mapping
 
 import pytest
-from textual.geometry import Region
 
 from helios_desktop.cli.exit_codes import StopReason
-from helios_desktop.cli.terminal.app import Lines, TerminalView
+from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.page import Choices, selected_row
 from helios_desktop.cli.terminal.view_state import ViewReader
+from tests.cli.terminal.screens import shown
 from tests.support.incidents import incident_of
 from tests.support.journals import scenario
 from tests.support.terminal import REAL_NAMES, PlayedMonitor, captured
@@ -17,10 +17,6 @@ from tests.support.terminal import REAL_NAMES, PlayedMonitor, captured
 
 def view_of(monitor: PlayedMonitor, choices: Choices | None = None) -> TerminalView:
     return TerminalView(ViewReader(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
-
-
-def shown(view: TerminalView) -> str:
-    return "\n".join(strip.text for strip in view.query_one(Lines).render_lines(Region(0, 0, *view.size)))
 
 
 @pytest.mark.slow

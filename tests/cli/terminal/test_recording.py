@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.recording import show_recording_view
 from helios_desktop.core.recordings.given_files import as_recording
-from tests.cli.terminal.test_app import shown
+from tests.cli.terminal.screens import shown
 from tests.support.etcd.real_logs import REAL
 
 

@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
-from tests.core.alerts.test_alerting import ClusterWithMonitor
+from tests.core.alerts.monitored_cluster import ClusterWithMonitor
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 SETTINGS, WEBHOOK = AlertSettings(webhook="http://127.0.0.1:1/"), AlertChannel.WEBHOOK

@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.checkpoint import store
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Observation
-from tests.core.cluster.test_checkpoint import CAPTURES, seen
+from tests.core.cluster.captures import CAPTURES, seen
 
 SOURCES = ("etcd", "helios")
 _FOLLOWING = 12

@@ -1,8 +1,6 @@
 """A state and its series are restored from a checkpoint, and continue as they would have done."""
 
-import json
 import zlib
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -25,35 +23,9 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import (
-    ConnectionChange,
-    Kind,
-    Observation,
-    Phase,
-    connection_observation,
-    tick,
-)
+from tests.core.cluster.captures import BEGIN_NS, CAPTURES, seen
 from tests.core.journal.life import without_completed
 from tests.support.examples import examples
-
-CAPTURES = sorted((Path(__file__).parents[2] / "fixtures/captures").glob("*.jsonl"))
-NS = 1_000_000_000
-BEGIN_NS = 1_800_000_000 * NS
-
-
-def seen(capture: Path) -> Iterator[Observation]:
-    """Return the messages of a capture, one per second, with ticks and two reconnects."""
-    yield connection_observation("n1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))
-    frames = [
-        row["raw"] for row in map(json.loads, capture.read_text("utf-8").splitlines()) if row.get("opcode") == "text"
-    ]
-    for number, frame in enumerate(frames, 1):
-        yield tick(BEGIN_NS + number * NS - NS // 2)
-        yield Observation("n1", 1, BEGIN_NS + number * NS, Kind.FRAME, frame)
-        if number % 7 == 0:
-            at_ns = BEGIN_NS + number * NS + 1
-            yield connection_observation("n1", 1, at_ns, ConnectionChange(Phase.BACKOFF, attempt=1))
-            yield connection_observation("n1", 2, at_ns + 1, ConnectionChange(Phase.LIVE))
 
 
 def reported(events: tuple[Event, ...]) -> list[Event]:

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted
-from tests.core.cluster.test_checkpoint import BEGIN_NS, CAPTURES, NS, seen
+from tests.core.cluster.captures import BEGIN_NS, CAPTURES, NS, seen
 
 HOURS_NS = 8 * 3_600 * NS
 

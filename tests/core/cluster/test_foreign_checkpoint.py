@@ -1,7 +1,5 @@
 """Continuing from a checkpoint of another version."""
 
-from typing import Any
-
 import msgspec
 import pytest
 
@@ -9,11 +7,8 @@ from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointEr
 from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.compression import compress, decompress
+from tests.core.cluster.checkpoints import packed
 from tests.tools.lab.replay import RECORDINGS, read_run
-
-
-def packed(state: Any) -> bytes:
-    return compress(msgspec.json.encode(state), 1)
 
 
 def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> None:

@@ -9,10 +9,9 @@ from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
 from helios_desktop.core.model.change_text import change_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
 from tests.support.fold_driver import NS, FoldDriver, types
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_messages import GATEWAY, Guide, reconnect, restart
 from tests.support.guide_server import EXAMPLES
 
 
@@ -70,17 +69,6 @@ def test_latency_is_valid_until_the_next_message() -> None:
         series = guide.latency(rpc, stat)
         assert (set(series.values), series.last_s) == ({value_ms}, last_s)
         assert not len(series.breaks_s)
-
-
-def reconnect(guide: Guide, gap_s: int = 30) -> None:
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(gap_s)
-    guide.live(GATEWAY)
-
-
-def restart(guide: Guide) -> None:
-    guide.now_ns += 3 * NS
-    guide.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
 
 
 def step_down(guide: Guide) -> None:

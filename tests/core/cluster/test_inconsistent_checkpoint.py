@@ -1,7 +1,6 @@
 """A checkpoint with the right types can break what the fold assumes. That is never an internal error."""
 
 import json
-import random
 import sqlite3
 import zlib
 from contextlib import closing
@@ -13,26 +12,16 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster import view
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, restore, store
 from helios_desktop.core.cluster.foreign_checkpoint import restore_checked
-from helios_desktop.core.cluster.history.series import SeriesStore, new_samples
-from helios_desktop.core.cluster.state import ClusterState, RateSample, Traffic
+from helios_desktop.core.cluster.state import RateSample, Traffic
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.state_at import position_at, state_at
+from tests.core.cluster.checkpoints import relayed
 from tests.core.cluster.mutations import SOURCES, mutated, real
-from tests.core.monitor.test_clock import CONFIG
 from tests.support import reports as reported
 from tests.support.command_line import run
-
-
-def relayed(state: ClusterState, stored: bytes) -> Monitor:
-    """Return a monitor that got this checkpoint from a recorder."""
-    monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
-    monitor.feed.on_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
-    return monitor
 
 
 def recording(path: Path, source: str, monkeypatch: pytest.MonkeyPatch) -> Path:

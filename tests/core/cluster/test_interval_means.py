@@ -10,8 +10,7 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.graphs.definitions import range_graphs
-from tests.core.cluster.test_guide_messages import reconnect, restart
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_messages import GATEWAY, Guide, reconnect, restart
 from tests.support.guide_server import EXAMPLES
 
 RPC = "append_entries"

@@ -2,7 +2,6 @@
 
 import json
 import lzma
-from pathlib import Path
 
 import pytest
 
@@ -19,6 +18,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from tests.support.files import FIXTURES
 from tests.tools.lab.replay import SUFFIX, replay
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 
@@ -31,7 +31,7 @@ CHANGES = {
 
 def states(name: str) -> list[ClusterState]:
     """Return the state at each whole second of a capture."""
-    text = lzma.decompress((Path(__file__).parent / "real_faults" / f"{name}.jsonl.xz").read_bytes())
+    text = lzma.decompress((FIXTURES / "real_faults" / f"{name}.jsonl.xz").read_bytes())
     rows = [row for row in map(json.loads, text.splitlines()) if "node" in row]
     first = next(row for row in rows if "raw" in row)
     start_ns = (parse_timestamp(json.loads(first["raw"].splitlines()[0])["timestamp"]) or 0) - round(first["t"] * NS)

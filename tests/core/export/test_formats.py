@@ -19,7 +19,7 @@ from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
-from tests.core.timeline.test_timeline import STREAMS, played
+from tests.core.timeline.streams import STREAMS, played
 from tests.support.examples import examples
 from tests.support.timelines import journal_of, rows_of
 from tests.tools.sequences.recording import RECORDINGS, read_recording

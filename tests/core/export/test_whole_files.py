@@ -17,10 +17,11 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.version import program_version
 from helios_desktop.core.timeline.row import Query
+from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, three_live
 from tests.support.reports import record, report
 
-EXPECTED = Path(__file__).parents[2] / "fixtures" / "exports"
+EXPECTED = FIXTURES / "exports"
 ZONE = timezone(timedelta(hours=1))
 START_NS = FoldDriver().now_ns
 RANGE = EventFilter(since_ns=START_NS + 8 * NS, until_ns=START_NS + 118 * NS)

@@ -11,7 +11,7 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording
-from tests.core.journal.test_appender_kill import victims
+from tests.core.journal.victim_processes import victims
 from tests.support.systems import posix_processes, removes_open_file
 from tests.support.waiting import until
 

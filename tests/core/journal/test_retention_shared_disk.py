@@ -12,9 +12,9 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError
 from helios_desktop.core.journal.retention import GIB, Retention, RetentionLimits
 from helios_desktop.core.journal.writer import Writer
+from tests.core.journal.limited import SEGMENT, JournalWithLimits, run
 from tests.core.journal.recording import a_run
 from tests.core.journal.stream import NS, START_NS, ObservationStream
-from tests.core.journal.test_retention import SEGMENT, JournalWithLimits, run
 
 SEGMENT_BYTES: Final = 300_000
 ROOM_BYTES: Final = 20 * SEGMENT_BYTES

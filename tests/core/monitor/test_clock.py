@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.manifest import find_manifest
 from helios_desktop.core.journal.reader import JournalReader
@@ -29,12 +28,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
+from tests.core.monitor.constants import CONFIG, START_NS
 
-START_NS = 1_800_000_000 * NS
 HOURS_NS = 8 * 3_600 * NS
-CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 
 
 class MonitorWithClock:

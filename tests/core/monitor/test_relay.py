@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
-from tests.core.monitor.test_clock import CONFIG, START_NS
+from tests.core.monitor.constants import CONFIG, START_NS
 
 
 def message(body: Checkpoint | list[Observation]) -> str:

@@ -36,7 +36,7 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
 from helios_gateway.overview import Overview
-from tests.core.cluster.test_checkpoint import CAPTURES, seen
+from tests.core.cluster.captures import CAPTURES, seen
 from tests.core.journal.life import without_completed
 from tests.support.etcd.captures import START_NS
 from tests.support.examples import examples

@@ -22,7 +22,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, eve
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
-from tests.core.cluster.incidents.test_description_demo import Demo
+from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
 from tests.support.etcd.real_logs import whole_history
 from tests.support.fold_driver import THREE, FoldDriver, three_live

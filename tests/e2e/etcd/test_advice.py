@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.timestamps import NS
-from tests.e2e.etcd.test_problems import monitored, reporting
+from tests.e2e.etcd.monitoring import monitored, reporting
 from tests.support.etcd.cluster import ETCD, Cluster
 from tests.support.incidents import steps_for
 from tests.support.waiting import until

@@ -1,14 +1,13 @@
-"""The truth from log lines that real members wrote during faults: see `captured`."""
-
-from pathlib import Path
+"""The truth from log lines that real members wrote during faults: see `fixtures/captured_logs`."""
 
 import pytest
 
 from tests.e2e.etcd.logs import leaderships, parse_logs, was_right
+from tests.support.files import FIXTURES
 
 pytestmark = pytest.mark.real_server
 
-LOGS = {path.stem: path.read_text("utf-8").splitlines() for path in Path(__file__).with_name("captured").glob("*.log")}
+LOGS = {path.stem: path.read_text("utf-8").splitlines() for path in (FIXTURES / "captured_logs").glob("*.log")}
 """Leader n2 was killed, then n3 frozen; n2 transferred leadership to n1, which lost both others."""
 TRUTHS = parse_logs(LOGS)
 LED = leaderships(TRUTHS)

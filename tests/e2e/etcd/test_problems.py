@@ -4,8 +4,7 @@ import base64
 import datetime as dt
 import io
 import re
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -13,20 +12,13 @@ import trustme
 
 from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.session import EtcdSession
+from tests.e2e.etcd.monitoring import monitored, reporting
 from tests.support.etcd.cluster import Certificates, Cluster
-from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server
@@ -35,36 +27,10 @@ OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
 """These causes can be right at any time."""
 
 
-@asynccontextmanager
-async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
-    """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
-    members = [next(iter(cluster.members.values())) for cluster in clusters]
-    addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
-    config = ClusterConfig("Test", addresses, Credentials(), tls=files or Tls())
-    monitor = live_monitor(config)
-    incidents: list[Incident] = []
-
-    def on_events(_observation: Observation, events: tuple[Event, ...]) -> None:
-        incidents.extend(event.body for event in events if isinstance(event.body, Incident))
-
-    monitor.listen(on_events)
-    try:
-        async with in_background(monitor.run(), "monitor"):
-            yield monitor, incidents
-    finally:
-        # pytest shows this if the test fails.
-        print(monitor.state.health.text, *(incident.text() for incident in incidents), sep="\n")
-
-
 def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:
     """Return the causes of faults, and whether they are over."""
     faults = (fault for incident in incidents for fault in incident.faults)
     return [(fault.cause, fault.until_ns is not None) for fault in faults if fault.cause not in OF_BUSY_MACHINE]
-
-
-def reporting(monitor: Monitor) -> list[str]:
-    """Return the addresses of the members that have sent a status."""
-    return [observer.name for observer in monitor.state.observers.values() if observer.report.status is not None]
 
 
 async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_disarmed(

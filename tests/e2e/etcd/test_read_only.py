@@ -7,7 +7,7 @@ from collections.abc import Callable
 import aiohttp
 import pytest
 
-from tests.e2e.etcd.test_problems import monitored
+from tests.e2e.etcd.monitoring import monitored
 from tests.support.etcd.cluster import Cluster
 from tests.support.waiting import until
 

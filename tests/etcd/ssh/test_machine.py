@@ -5,8 +5,6 @@ import os
 import signal
 import sys
 import tempfile
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -14,11 +12,12 @@ import pytest
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
+from helios_desktop.core.sources.net.endpoint import Endpoint, Question
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.ssh import machine as machine_module
 from helios_desktop.etcd.ssh.machine import SshMachine, SshMachines
 from helios_desktop.etcd.ssh.questions import Secret
+from tests.etcd.ssh.machines import machines_of
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, User, processes
 from tests.support.waiting import until
 
@@ -30,18 +29,6 @@ SUDO_WITH_PASSWORD = "admin ALL=(ALL) ALL"
 @pytest.fixture
 def laptop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Laptop:
     return Laptop(tmp_path, monkeypatch)
-
-
-@asynccontextmanager
-async def machines_of(ask: Ask | None, *hosts: str) -> AsyncIterator[list[SshMachine]]:
-    """A host such as `Prod>cp2` stands for a peer that is reached with the settings of an alias."""
-    user = object()
-    machines = SshMachines.acquire(Endpoint(parse_address("ssh://Prod"), Credentials(), ask=ask), user)
-    try:
-        parts = (host.partition(">") for host in hosts)
-        yield [machines.use(user, parse_address(f"ssh://{alias}"), peer) for alias, _, peer in parts]
-    finally:
-        await machines.release(user)
 
 
 async def become_root(machine: SshMachine) -> None:
@@ -212,7 +199,7 @@ async def test_command_never_gets_a_sudo_password_that_is_no_longer_needed(lapto
 _PROGRAM = """
 import asyncio
 from helios_desktop.plugins import register_plugins
-from tests.etcd.ssh.test_machine import machines_of
+from tests.etcd.ssh.machines import machines_of
 
 register_plugins()
 

@@ -7,7 +7,7 @@ import pytest
 
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.config.schema import AccessSettings, Config
-from tests.gateway.test_service import Running, running
+from tests.gateway.running_service import Running, running
 from tests.support.systems import NO_SUCH_FILE, posix_files
 
 TOKEN, NEXT_TOKEN = "a" * 32, "b" * 32

@@ -38,8 +38,8 @@ from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.core.alerts.test_channels import Chat
-from tests.gateway.test_service import Manager
+from tests.core.alerts.receivers import Chat
+from tests.gateway.running_service import Manager
 from tests.support.gateway import log_in
 from tests.support.systems import CONFIG_HOME, DATA_HOME
 from tests.support.waiting import until

@@ -10,7 +10,7 @@ from aiohttp import web
 from helios_desktop.core.alerts.channels import send_test
 from helios_desktop.core.config.settings import AlertSettings
 from helios_gateway.recorder.heartbeat import send_heartbeats
-from tests.core.alerts.test_channels import KEY, Chat
+from tests.core.alerts.receivers import KEY, Chat
 
 
 @pytest.fixture

@@ -21,10 +21,9 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
+from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.support.fakes import FakeCluster, open_cluster
 from tests.support.waiting import until
-
-STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
 
 
 async def _watch(config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
@@ -66,26 +65,6 @@ def driver(qapp: QApplication, tmp_path: Path) -> Iterator[AlertsDriver]:
     made = AlertsDriver(tmp_path)
     yield made
     made.alerting.stop()
-
-
-def wait(seconds: int, *fakes: FakeCluster) -> None:
-    """Let time pass for these clusters. All nodes that are not stopped send their status."""
-    for _ in range(seconds):
-        for fake in fakes:
-            fake.wait(1)
-
-
-def lose_leader(fake: FakeCluster) -> None:
-    fake.frame("node1", "error", STOPPED)
-
-
-def recover(fake: FakeCluster) -> None:
-    """Make node2 leader, with node1 as a follower, and let all report for long enough that the incident is over."""
-    fake.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
-    for second in range(1, 40):
-        for node in ("node1", "node2", "node3"):
-            fake.status(node, leader="node2", term=5, commit=104_221 + second)
-        wait(1, fake)
 
 
 def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: AlertsDriver, live: FakeCluster) -> None:

@@ -6,6 +6,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions
 
 
@@ -13,3 +14,12 @@ def program_in(folder: Path, secrets: Secrets | None = None) -> Program:
     """Return a program that keeps its saved clusters and its journals in this folder."""
     saved, secrets = SavedClusters(folder), secrets or Secrets(lambda: None)
     return Program(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
+
+
+def plain(text: str) -> str:
+    return " ".join(text.split())
+
+
+def timeline(window: MainWindow) -> str:
+    """Return all rows of the timeline, unfolded."""
+    return "\n".join(plain(row.text) for row in window.panels.timeline.page.rows)

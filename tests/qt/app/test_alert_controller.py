@@ -16,7 +16,7 @@ from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.alerts.test_alerting import lose_leader, recover, wait
+from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.qt.user import choose_action
 from tests.support.fakes import NS, FakeCluster, open_cluster
 from tests.support.recordings import journal, written

@@ -16,18 +16,10 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.qt.app.programs import plain, timeline
 from tests.qt.user import choose, click, fill, opened, press
 from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.support.waiting import until
-
-
-def plain(text: str) -> str:
-    return " ".join(text.split())
-
-
-def timeline(window: MainWindow) -> str:
-    """Return all rows of the timeline, unfolded."""
-    return "\n".join(plain(row.text) for row in window.panels.timeline.page.rows)
 
 
 def details(window: MainWindow, node: str) -> str:

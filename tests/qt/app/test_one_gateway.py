@@ -17,7 +17,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
-from tests.qt.app.test_main_tasks import plain, timeline
+from tests.qt.app.programs import plain, timeline
 from tests.qt.user import click, opened
 from tests.support.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
 from tests.support.waiting import until

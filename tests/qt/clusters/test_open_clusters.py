@@ -4,7 +4,7 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.window.test_all_clusters import window as window  # noqa: PLC0414 - a fixture
+from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
 
 
 async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(window: MainWindow) -> None:

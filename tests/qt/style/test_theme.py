@@ -3,25 +3,13 @@
 from pathlib import Path
 
 import pytest
-from PySide6.QtGui import QColor, QFontDatabase, QRawFont
+from PySide6.QtGui import QFontDatabase, QRawFont
 from PySide6.QtWidgets import QApplication, QFileDialog, QLabel, QToolButton, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, apply_style_sheet, ui_font
 from tests.qt import user
-
-
-def _luminance(colour: QColor) -> float:
-    def linear(part: float) -> float:
-        return part / 12.92 if part <= 0.03928 else ((part + 0.055) / 1.055) ** 2.4
-
-    return 0.2126 * linear(colour.redF()) + 0.7152 * linear(colour.greenF()) + 0.0722 * linear(colour.blueF())
-
-
-def contrast(first: QColor, other: QColor) -> float:
-    """Return the WCAG contrast ratio, from 1 to 21."""
-    dark, light = sorted((_luminance(first), _luminance(other)))
-    return (light + 0.05) / (dark + 0.05)
+from tests.qt.style.contrast import contrast
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)

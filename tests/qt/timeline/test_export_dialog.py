@@ -34,7 +34,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
-from tests.core.timeline.test_timeline import played
+from tests.core.timeline.streams import played
 from tests.qt import user
 from tests.support.fakes import show, strict_tasks
 from tests.support.journals import NS, START_NS, scenario, write_journal

@@ -7,7 +7,7 @@ from PySide6.QtGui import QColor
 
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
 from helios_desktop.qt.widgets.painting import environment_colours
-from tests.qt.style.test_theme import contrast
+from tests.qt.style.contrast import contrast
 
 THEMES = pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)
 

@@ -1,11 +1,9 @@
 """The page with all open clusters."""
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -14,30 +12,12 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
-from tests.support.fakes import FakeCluster, FakeHost
+from tests.qt.window.two_clusters import name
+from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
+from tests.support.fakes import FakeHost
 from tests.support.recordings import open_recorder
 
 pytestmark = pytest.mark.slow
-
-STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
-
-
-def name(opened: OpenCluster, text: str) -> OpenCluster:
-    assert opened.monitor is not None
-    opened.config = opened.monitor.config = replace(opened.config, name=text)
-    return opened
-
-
-@pytest.fixture
-async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
-    """Give a window that shows the first of two open clusters: it is healthy, the other one is unknown."""
-    host.saved_clusters.save(STAGING)
-    name(host.open(live), "shop-prod")
-    name(host.open(FakeCluster()), "shop-etcd")
-    hidden_window.resize(1440, 900)
-    hidden_window.view.navigator.show(host.opened[0])
-    hidden_window.show()
-    return hidden_window
 
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:

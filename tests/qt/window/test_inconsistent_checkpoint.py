@@ -3,8 +3,8 @@
 import pytest
 
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.core.cluster.checkpoints import relayed
 from tests.core.cluster.mutations import SOURCES, mutated, real
-from tests.core.cluster.test_inconsistent_checkpoint import relayed
 from tests.support.fakes import show
 
 

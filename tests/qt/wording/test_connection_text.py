@@ -9,7 +9,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
-from tests.core.cluster.test_foreign_checkpoint import packed
+from tests.core.cluster.checkpoints import packed
 from tests.support.fakes import NS, FakeCluster
 
 

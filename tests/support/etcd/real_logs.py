@@ -1,18 +1,18 @@
-"""Logs of real clusters in `real/`, and what was really done to them. Most are runs of the lab with the same name."""
+"""Logs of real clusters, and what was really done to them. Most are runs of the lab with the same name."""
 
 import tarfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, time
 from functools import cache
-from pathlib import Path
 from typing import Final
 
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LogHistory
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from tests.support.files import FIXTURES
 
-REAL: Final = Path(__file__).parents[2] / "etcd/logs/real"
+REAL: Final = FIXTURES / "etcd_logs"
 
 
 @dataclass(frozen=True)

@@ -15,12 +15,13 @@ from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.plugins import register_plugins
+from tests.support.files import FIXTURES
 from tests.tools.judging.statements import Claim, Collector, History, Row, StatedIncident, StatedOutage
 from tests.tools.lab.truth import Truth, read_truth
 
 register_plugins()
 
-RECORDINGS: Final = Path(__file__).parent / "recordings"
+RECORDINGS: Final = FIXTURES / "lab"
 SUFFIX: Final = ".json.xz"
 
 

@@ -7,8 +7,8 @@ import pytest
 from msgspec import structs
 
 from tests.tools.judging.statements import FinalFault, FinalIncident, History, Notification, StatedOutage
+from tests.tools.lab.example_run import EXPECTED, TRUTH
 from tests.tools.lab.history_judge import judge_history
-from tests.tools.lab.test_judge import EXPECTED, TRUTH
 
 STOPPED: Final = FinalFault(0, 41, "stopped", "n1")
 INCIDENT: Final = FinalIncident(0, 41, "", (STOPPED,), (StatedOutage(-1, 16, 14, 17),))

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from tests.tools.judging.statements import Claim, Row, StatedIncident, StatedOutage
+from tests.tools.lab.example_run import EXPECTED, HONEST, TRUTH
 from tests.tools.lab.logs import LogScore, judge_logs
-from tests.tools.lab.test_judge import EXPECTED, HONEST, TRUTH
 
 STOPPED = StatedIncident("key", Claim("stopped", ("n1",)), outage=StatedOutage(0, 15, 14.5, 15.5))
 

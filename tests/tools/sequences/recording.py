@@ -11,12 +11,13 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.model.observation import Observation
+from tests.support.files import FIXTURES
 from tests.tools.judging.statements import History
 from tests.tools.lab.replay import replay_with_history
 from tests.tools.sequences.judge import Judgment, false_seconds, judge
 from tests.tools.sequences.plan import SequenceTruth
 
-RECORDINGS: Final = Path(__file__).parent / "recordings"
+RECORDINGS: Final = FIXTURES / "sequences"
 
 
 class Recording(msgspec.Struct, frozen=True):

@@ -7,7 +7,7 @@ from hypothesis import given
 from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
 from helios_desktop.core.model.observation import Observation
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.core.cluster.test_fold_properties import play, recordings
+from tests.core.cluster.strategies import play, recordings
 from tests.support.examples import examples
 from tests.support.fold_driver import NS, THREE, FoldDriver, latency, peer, played, three_live
 

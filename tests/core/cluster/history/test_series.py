@@ -27,7 +27,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
-from tests.core.cluster.ingest.test_connection_stats_resume import numbered_status
+from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
 from tests.support.polled_cluster import PolledCluster
 

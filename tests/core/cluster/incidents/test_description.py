@@ -1,7 +1,5 @@
 """The stories of real and simulated faults are true, in the right tense, and say nothing twice."""
 
-import re
-from collections import Counter
 from datetime import UTC
 from functools import cache
 
@@ -18,6 +16,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.incidents.wording import check_wording
 from tests.support.incidents import incident_of
 from tests.tiers import slow_except
 from tests.tools.lab.catalogue import FAULTS
@@ -25,11 +24,6 @@ from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.lab.truth import Truth, gaps
 from tests.tools.truth.faults import CAUSES
 from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
-
-_PRESENT = re.compile(
-    r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes|needs|blocks|looks|counts|locks|hits|lowers"
-    r"|forces|interrupts|remains|would \w+ed)\b"
-)
 
 
 @cache
@@ -41,30 +35,6 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
         state, events = fold(state, observation)
         found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
     return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
-
-
-def check_wording(description: IncidentDescription) -> None:
-    told = [description.title, description.why, *(" ".join(item[:2]) for item in description.evidence)]
-    texts = [
-        *told,
-        *description.impact,
-        *(mark.what for mark in description.marks),
-        *(step.what for step in description.steps),
-    ]
-    sentences = Counter(item.strip(". ") for text in texts for item in text.split(". ") if item.strip())
-    assert [
-        item for item, count in sentences.items() if count > 1 and not item.startswith(("The same", "Its up"))
-    ] == []
-    assert description.why
-    times = [line.what.partition(": ")[0] for line in description.evidence]
-    assert times == sorted(times)
-    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), description.text
-    assert [mark.at_ns for mark in description.marks] == sorted(mark.at_ns for mark in description.marks)
-    assert all(description.range_ns[0] <= mark.at_ns <= description.range_ns[1] for mark in description.marks)
-    assert description.range_ns[1] - description.range_ns[0] >= 60 * NS - 1
-    if description.incident.until_ns is not None:
-        assert not _PRESENT.search(description.title), description.text
-        assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in description.steps)
 
 
 @pytest.mark.parametrize("name", slow_except(FAULTS, "power-off-leader", "quota-exceeded"))

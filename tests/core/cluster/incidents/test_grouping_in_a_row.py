@@ -1,7 +1,6 @@
 """A fault that comes soon after another one is not mistaken for it. The recordings are of a real etcd."""
 
 import lzma
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -12,6 +11,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Cause, Observation, Phase
+from tests.support.files import FIXTURES
 from tests.support.polled_cluster import PolledCluster
 
 
@@ -26,7 +26,7 @@ from tests.support.polled_cluster import PolledCluster
 def test_freeze_after_a_restart_is_a_fault_of_its_own(
     name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
 ) -> None:
-    data = lzma.decompress((Path(__file__).parents[1] / "real_faults" / f"{name}.json.xz").read_bytes())
+    data = lzma.decompress((FIXTURES / "real_faults" / f"{name}.json.xz").read_bytes())
     state, resolved = ClusterState(), []
     for observation in msgspec.json.decode(data, type=list[Observation]):
         state, events = fold(state, observation)

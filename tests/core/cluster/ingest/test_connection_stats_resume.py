@@ -14,6 +14,7 @@ from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.fold_driver import THREE, FoldDriver, real_data
 
 METRICS = ("custom_metrics", {"load": {"type": "gauge", "value": 1.0, "help": ""}})
@@ -37,13 +38,6 @@ def lost_after(driver: FoldDriver, seq: int, observer: str = "node1") -> int:
     since_ns = driver.now_ns
     driver.wait(4)
     return since_ns
-
-
-def numbered_status(driver: FoldDriver, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
-    """Receive a status with our gateway's sequence numbers."""
-    data = {"node_id": observer, "state": "Follower", "commit_index": 9, "leader": "node1", "term": 1} | reported
-    peers = [member for member in reported.get("members", THREE) if member != observer]
-    return driver.frame(observer, "status", data | {"peers": peers}, boot="a", seq=seq, prev=prev)
 
 
 def test_resumed_connection_has_a_gap_without_lost_messages() -> None:

@@ -10,6 +10,7 @@ from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.net.credentials import Credentials
+from tests.core.sources.helios.messages import uptime
 from tests.core.sources.helios.small_gateway import (
     PONG,
     SessionWatcher,
@@ -19,7 +20,6 @@ from tests.core.sources.helios.small_gateway import (
     served,
     watched,
 )
-from tests.core.sources.helios.test_handover import uptime
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 
 LOGIN = Credentials(USERNAME, PASSWORD)

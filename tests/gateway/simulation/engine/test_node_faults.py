@@ -16,6 +16,7 @@ from helios_gateway.simulation.engine.faults import (
 from helios_gateway.simulation.engine.raft_interface import RaftSettings
 from helios_gateway.simulation.engine.simulation import Simulation
 from tests.gateway.simulation.engine.go_gateway import as_go_gateway
+from tests.gateway.simulation.engine.leaders import leader_of
 
 
 def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation, str, str]:
@@ -24,11 +25,6 @@ def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation
     simulation.advance(10.0)
     leader = leader_of(simulation)
     return simulation, leader, next(node for node in simulation.members() if node != leader)
-
-
-def leader_of(simulation: Simulation) -> str:
-    views = [simulation.view(node) for node in simulation.members()]
-    return max((view for view in views if view.is_running and view.role == "Leader"), key=lambda view: view.term).id
 
 
 def test_frozen_leader_is_replaced_and_follows_once_thawed() -> None:

@@ -41,7 +41,7 @@ from helios_gateway.simulation.engine.reports import (
     Stopped,
 )
 from helios_gateway.simulation.engine.simulation import Simulation
-from tests.gateway.simulation.engine.test_node_faults import leader_of
+from tests.gateway.simulation.engine.leaders import leader_of
 
 SCENARIO: list[tuple[float, ClusterFault]] = [
     (3.0, Stop("node1")),

@@ -1,4 +1,4 @@
-"""The scenarios in transcripts/ still produce the recorded events.
+"""The scenarios in fixtures/transcripts still produce the recorded events.
 
 After an intended change, run this with HELIOS_REWRITE=1 to record them again, and check the diff.
 """
@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.gateway.simulation.engine.transcript import TranscriptError, play
+from tests.support.files import FIXTURES
 
-FOLDER = Path(__file__).parent / "transcripts"
+FOLDER = FIXTURES / "transcripts"
 
 
 @pytest.mark.parametrize("transcript", sorted(FOLDER.glob("*.txt")), ids=lambda transcript: str(transcript.stem))

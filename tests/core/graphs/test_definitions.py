@@ -3,7 +3,6 @@
 from typing import get_args
 
 import pytest
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
@@ -12,7 +11,9 @@ from tests.support.fakes import FakeCluster
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "held", "messages"}))
-def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: FakeCluster, kind: SeriesKind) -> None:
+def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
+    live = FakeCluster()
+    live.go_live()
     series, book = Series(), live.monitor.series
     key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")
     book.put(key, series)

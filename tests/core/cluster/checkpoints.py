@@ -1,0 +1,25 @@
+"""Checkpoints as another program could send them."""
+
+import random
+from typing import Any
+
+import msgspec
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.history.series import SeriesStore, new_samples
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.compression import compress
+from helios_desktop.core.monitor.monitor import Monitor
+from tests.core.monitor.constants import CONFIG
+
+
+def packed(state: Any) -> bytes:
+    return compress(msgspec.json.encode(state), 1)
+
+
+def relayed(state: ClusterState, stored: bytes) -> Monitor:
+    """Return a monitor that got this checkpoint from a recorder."""
+    monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
+    monitor.feed.on_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
+    return monitor

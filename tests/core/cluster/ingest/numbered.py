@@ -1,0 +1,13 @@
+"""Messages with the sequence numbers of our gateway."""
+
+from typing import Any
+
+from helios_desktop.core.model.event import Event
+from tests.support.fold_driver import THREE, FoldDriver
+
+
+def numbered_status(driver: FoldDriver, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
+    """Receive a status with our gateway's sequence numbers."""
+    data = {"node_id": observer, "state": "Follower", "commit_index": 9, "leader": "node1", "term": 1} | reported
+    peers = [member for member in reported.get("members", THREE) if member != observer]
+    return driver.frame(observer, "status", data | {"peers": peers}, boot="a", seq=seq, prev=prev)
