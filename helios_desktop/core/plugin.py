@@ -16,11 +16,12 @@ from helios_desktop.core.sources.source import Source
 class Plugin:
     """All that a kind of cluster adds to the core.
 
-    sources:  where its observations come from, and how they are read
-    rules:    the package with the rules that read what only these sources report
-    adviser:  its tool, its instructions, and what its measurements mean
-    failures: what the user reads if a connection fails
-    choices:  what the Connect dialog offers for its sources
+    Attributes:
+        sources: Where the cluster's observations come from, and how they are read.
+        rules: The package with the rules that read what only these sources report; None if there are no such rules.
+        adviser: Supplies the commands and links of advice, and explains the cluster's measurements.
+        failures: What the user reads if a connection fails.
+        choices: What the Connect dialog offers for the sources.
     """
 
     sources: Sequence[Source]
@@ -31,7 +32,7 @@ class Plugin:
 
 
 def register(plugin: Plugin) -> None:
-    """Add a plugin to the core. Doing that again changes nothing."""
+    """Add a plugin to the global registries of the core. Registering a plugin again changes nothing."""
     for source in plugin.sources:
         add_source(source)
         ADVISERS[source.name] = plugin.adviser

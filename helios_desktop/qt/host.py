@@ -37,10 +37,18 @@ class AppInterface(Protocol):
         """All clusters that are open, in the order in which they were opened."""
 
     async def start_demo(self) -> None:
-        """Open and show the demo cluster. Raises `DemoError`."""
+        """Open and show the demo cluster.
+
+        Raises:
+            DemoError: The demo cannot be started.
+        """
 
     async def connect(self, config: ClusterConfig) -> None:
         """Open and show a cluster. Return once it is connecting."""
 
     async def open_recording(self, *paths: Path) -> None:
-        """Show a recording, or logs. The live cluster continues. Raises `RecordingError`."""
+        """Show a recording, or logs. The live cluster is still monitored.
+
+        Raises:
+            RecordingError: The files cannot be read.
+        """

@@ -23,7 +23,12 @@ class OpenFile:
         self._is_closed = False
 
     def reader(self) -> JournalReader:
-        """Return the reader. Raises one of `FAILURES`."""
+        """Return the reader of the file that is at `path` now. The caller must not close the reader.
+
+        Raises:
+            sqlite3.Error: `close` was called, or SQLite cannot read the file.
+            OSError: The file is missing or inaccessible. Catch `FAILURES`, which also covers a damaged journal.
+        """
         if self._is_closed:  # a list can be painted once more, and the file would stay open
             raise sqlite3.ProgrammingError("the file is closed")
         found = self.path.stat()

@@ -100,6 +100,14 @@ class LiveSettings(QObject):
             self.changed.emit()
 
     def put(self, path: tuple[str, ...], value: object) -> None:
-        """Save the value of the setting `path`, and apply it. If it raises `SettingsError`, nothing changed."""
+        """Save the value of one setting, and apply it.
+
+        Args:
+            path: The keys that lead to the setting, such as `("window", "theme")`.
+            value: The new value. The default value removes the setting from the file.
+
+        Raises:
+            SettingsError: The value is invalid, or the file cannot be changed. The settings stay as they were.
+        """
         self.file.put(path, value)
         self.reload()

@@ -52,7 +52,7 @@ def gc_in_this_thread() -> Iterator[None]:
 
 
 class Collector:
-    """Collects the generations that are due, until `stop`."""
+    """Runs Python's garbage collection from a Qt timer in the current thread, until `stop`."""
 
     def __init__(self) -> None:
         self._survivors = len(gc.get_objects())
@@ -147,11 +147,18 @@ def run(
     app: QApplication,
     exit_signals: Sequence[signal.Signals] = (signal.SIGINT, signal.SIGTERM),
 ) -> int:
-    """Run `main` on a loop that also processes Qt's events, and return its exit code.
+    """Run `main` on an asyncio loop that also processes Qt's events.
 
-    The `exit_signals` cancel `main`, which has `EXIT_DEADLINE_S` to clean up; then the code is 130 after SIGINT,
-    otherwise 0. The loss of the display cancels it too, with code 1. Inside, never call `exec()` of a dialog: other
-    tasks would hang forever; see `dialogs.show_dialog`.
+    Inside, never call `exec()` of a dialog: other tasks would hang forever. Use `dialogs.show_dialog`.
+
+    Args:
+        main: The program, which returns its exit code. The loss of the display cancels it.
+        app: The application. Closing its last window no longer quits it.
+        exit_signals: The signals that cancel `main`, which then has `EXIT_DEADLINE_S` to clean up.
+
+    Returns:
+        The result of `main`. If it was cancelled: 130 after SIGINT, 0 after another signal, and 1 after the loss of the
+        display.
     """
     # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)

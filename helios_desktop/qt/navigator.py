@@ -36,8 +36,9 @@ _MAX_EVENTS: Final = 2_000
 class Navigator(QObject):
     """Holds `shown`, and has the only methods that change it. It owns the open replay: call `shut_down` at the end.
 
-    What has to read a file runs as a task, one at a time. Of those that wait only the latest is kept, and the result
-    of one is dropped if the user has gone elsewhere meanwhile.
+    A step that reads a file runs as a task, so its method returns before `shown` changes, and errors arrive through
+    `failed`. One step runs at a time, and only the latest waiting step is kept. A result is dropped if the user has
+    gone elsewhere meanwhile.
     """
 
     changed = Signal(object)
@@ -73,7 +74,7 @@ class Navigator(QObject):
 
     @property
     def source(self) -> Monitor | Replay | None:
-        """The data that the panels draw."""
+        """The monitor or replay that the panels draw; None if there is neither."""
         return transitions.source_of(self._shown)
 
     @property
@@ -96,11 +97,16 @@ class Navigator(QObject):
 
     @property
     def selected_ns(self) -> int | None:
-        """The one selected time, in epoch nanoseconds. Without it, a recording is shown whole."""
+        """The selected time, in epoch nanoseconds; None if there is none, and a recording is then shown whole."""
         return self._selected_ns
 
     def select_time(self, at_ns: int | None) -> None:
-        """Select a time, or none. A recording or a pause then shows the cluster at it; a live window stays live."""
+        """Set `selected_ns`. A replay or a paused view moves to that time; a live view and a past incident stay.
+
+        Args:
+            at_ns: The time in epoch nanoseconds. None clears the selection: a file then goes to its end, and the past
+                of a cluster returns to the present.
+        """
         content = transitions.content_of(self._shown)
         self._select(at_ns)
         if content is None or isinstance(content, Live) or (content.incident and content.incident.is_past):
@@ -133,7 +139,7 @@ class Navigator(QObject):
         )
 
     def follow_clusters(self, clusters: Sequence[OpenCluster]) -> None:
-        """Follow a change of the open clusters, or of their monitors."""
+        """Update `shown` after a cluster was opened or closed, or got a new monitor. Pass all open clusters."""
         shown = transitions.with_open_clusters(self._shown, clusters)
         if transitions.source_of(shown) is self.source:
             self._set(shown)  # the user still waits for what is being read
@@ -141,16 +147,21 @@ class Navigator(QObject):
             self._go(shown)
 
     def open_file(self, replay: Replay, path: Path | None = None) -> None:
-        """Show a recording, and close it when something else is shown. `path` is the file that the user named."""
+        """Show a recording, and select its current time.
+
+        Args:
+            replay: The open recording. The navigator closes it when another cluster or file is shown.
+            path: The file that the user named; None for logs.
+        """
         self._go(transitions.with_file(self._shown, replay, path))
         self._select(replay.now_ns())
 
     def pause(self) -> None:
-        """Hold the present. Monitoring continues."""
+        """Freeze the live view, while monitoring continues. Do nothing in any other view."""
         self._go(transitions.paused(self._shown))
 
     def go_live(self) -> None:
-        """Return to the present."""
+        """Show the live cluster, or without one the start page. This closes a file, and clears the selected time."""
         self._go(transitions.present(self._shown))
         self._select(None)
         self.present_requested.emit()
@@ -166,7 +177,7 @@ class Navigator(QObject):
             self.present_requested.emit()
 
     def close(self) -> None:
-        """Close what is in front, and nothing else."""
+        """Close the frontmost page, incident, pause or replay. For a live cluster, emit `stop_requested` instead."""
         if isinstance(self._shown, Live) and self._shown.incident is None:
             self.stop_requested.emit(self._shown.cluster)
         elif isinstance(self._shown, File):
@@ -175,7 +186,11 @@ class Navigator(QObject):
             self.go_back()
 
     def seek(self, at_ns: int) -> None:
-        """Select a time, and show the cluster at it, from the file or from the journal of the live cluster."""
+        """Select a time, and start to load the state at that time from the file or from the cluster's journal.
+
+        Args:
+            at_ns: The time in epoch nanoseconds. Within a second of the present, a live view stays live.
+        """
         self._leave_past_incident()
         self._select(at_ns)
         source = self.source
@@ -191,7 +206,11 @@ class Navigator(QObject):
             self._read(partial(self._seek_event, replay, number))
 
     def open_incident(self, incident: Incident) -> None:
-        """Show an incident of the shown cluster or file. It can be from any of its events."""
+        """Show an incident of the shown cluster or file: live if it is still open, otherwise as a past period.
+
+        Args:
+            incident: Any version of the incident. The latest version is looked up by its key.
+        """
         source, live = self.source, self.live
         if source is None:
             return
@@ -330,7 +349,7 @@ class Navigator(QObject):
 
 
 def latest_version(incident: Incident, source: ClusterSource) -> Incident:
-    """Return the last version of an incident that is in memory."""
+    """Return the newest version of an incident that `source` has in memory; otherwise `incident` itself."""
     if isinstance(source, Replay) and incident.until_ns is not None:
         return incident  # the replay may not have reached its end
     numbers = source.log.select(_since(incident), source.log.first)

@@ -37,7 +37,9 @@ class Pacer(QObject):
     `refresh` must be cheap if nothing has changed. It is not called while the panel is hidden or the window is
     minimised; all panels are refreshed when the window is shown again.
 
-    can_wait: returns whether periodic messages can be drawn later without a visible difference
+    Args:
+        window: The window of the panels, which owns the pacer.
+        can_wait: Returns whether periodic messages can be drawn later without a visible difference.
     """
 
     def __init__(self, window: QWidget, can_wait: Callable[[], bool] = lambda: False) -> None:

@@ -15,8 +15,10 @@ from helios_desktop.core.recordings.replay import Replay
 class ShownIncident:
     """An incident that the user has opened.
 
-    is_past: it is over, and the window shows its whole period instead of the cluster at one time
-    last_ns: when it was last found, if its end was not recorded
+    Attributes:
+        incident: The version of the incident that was opened.
+        is_past: The incident is over, and the window shows its whole period instead of the cluster at one time.
+        last_ns: When the incident was last detected, if its end was not recorded.
     """
 
     incident: Incident
@@ -26,7 +28,13 @@ class ShownIncident:
 
 @dataclass(frozen=True)
 class Live:
-    """The present of an open cluster. `monitor` is None until it has one."""
+    """The live view of an open cluster.
+
+    Attributes:
+        cluster: The shown cluster.
+        monitor: The cluster's monitor; None until it has been created.
+        incident: The incident that the user has opened, if any.
+    """
 
     cluster: OpenCluster
     monitor: Monitor | None
@@ -35,7 +43,14 @@ class Live:
 
 @dataclass(frozen=True)
 class Paused:
-    """A cluster as it was at `at_ns`, from memory. It is still monitored."""
+    """A frozen view of a cluster, which is still monitored.
+
+    Attributes:
+        live: The view to return to.
+        state: The state at the time of the pause.
+        at_ns: The time of the pause, in epoch nanoseconds.
+        incident: The incident that the user has opened, if any.
+    """
 
     live: Live
     state: ClusterState
@@ -45,7 +60,13 @@ class Paused:
 
 @dataclass(frozen=True)
 class Past:
-    """The journal of a cluster, which is still monitored."""
+    """A replay of the journal of a cluster, which is still monitored.
+
+    Attributes:
+        live: The view to return to.
+        replay: The open journal.
+        incident: The incident that the user has opened, if any.
+    """
 
     live: Live
     replay: Replay
@@ -54,7 +75,14 @@ class Past:
 
 @dataclass(frozen=True)
 class File:
-    """A recording, or logs, for which `path` is None. The cluster that is `live` behind it is still monitored."""
+    """A replay of a recording, or of logs.
+
+    Attributes:
+        live: The cluster that is still monitored behind the file, if any.
+        replay: The open file.
+        path: The file that the user named; None for logs.
+        incident: The incident that the user has opened, if any.
+    """
 
     live: Live | None
     replay: Replay
@@ -67,14 +95,14 @@ Content = Live | Paused | Past | File
 
 @dataclass(frozen=True)
 class StartPage:
-    """The page with the saved clusters."""
+    """The page with the saved clusters. `behind` is the cluster or file that the page covers, if any."""
 
     behind: Content | None = None
 
 
 @dataclass(frozen=True)
 class AllClusters:
-    """The page with all open clusters."""
+    """The page with all open clusters. `behind` is the cluster or file that the page covers, if any."""
 
     behind: Content | None = None
 
@@ -103,7 +131,7 @@ def replay_of(shown: Shown) -> Replay | None:
 
 
 def source_of(shown: Shown) -> Monitor | Replay | None:
-    """Return the data that the panels draw."""
+    """Return the open replay, otherwise the monitor of the live cluster; None if there is neither."""
     live = live_of(shown)
     return replay_of(shown) or (None if live is None else live.monitor)
 
@@ -112,13 +140,22 @@ def source_of(shown: Shown) -> Monitor | Replay | None:
 
 
 def with_cluster(shown: Shown, cluster: OpenCluster) -> Shown:
-    """Show a cluster. If it is paused already, it stays so."""
+    """Return the live view of `cluster`. If it is shown already, its pause and its open incident are kept."""
     content, live = content_of(shown), Live(cluster, cluster.monitor)
     return content if isinstance(content, Live | Paused) and live_of(content) == live else live
 
 
 def with_file(shown: Shown, replay: Replay, path: Path | None) -> Shown:
-    """Show a recording. The journal of the live cluster is its past."""
+    """Return the view of a recording.
+
+    Args:
+        shown: The current view, whose live cluster is kept.
+        replay: The open recording.
+        path: The file that the user named; None for logs.
+
+    Returns:
+        `Past` if the recording is the journal of the live cluster, otherwise `File`.
+    """
     live = live_of(shown)
     if live is not None and _is_journal_of(replay, live):
         return Past(live, replay)
@@ -126,13 +163,19 @@ def with_file(shown: Shown, replay: Replay, path: Path | None) -> Shown:
 
 
 def with_journal(shown: Shown, replay: Replay) -> Shown:
-    """Show the past of the live cluster. A past incident stays."""
+    """Return the `Past` of the live cluster, whose journal is open in `replay`; `shown` without a live cluster.
+
+    The past incident of a paused view stays open.
+    """
     live, incident = live_of(shown), shown.incident if isinstance(shown, Paused) else None
     return shown if live is None else Past(live, replay, incident if incident and incident.is_past else None)
 
 
 def with_incident(shown: Shown, incident: ShownIncident | None) -> Shown:
-    """Show an incident, or none. One that lasts is in the present; a past one pauses until the journal is open."""
+    """Return the view with `incident` opened, or for None with its incident closed.
+
+    An ongoing incident is shown live. A past incident pauses a live view until the journal is open.
+    """
     content = content_of(shown)
     if incident is not None:
         content = content_of(paused(content or shown) if incident.is_past else present(shown))
@@ -143,14 +186,14 @@ def with_incident(shown: Shown, incident: ShownIncident | None) -> Shown:
 
 
 def paused(shown: Shown) -> Shown:
-    """Hold the present."""
+    """Return a live view frozen at the present. Any other view, or one without a monitor, is returned unchanged."""
     if not isinstance(shown, Live) or shown.monitor is None:
         return shown
     return Paused(replace(shown, incident=None), shown.monitor.state, shown.monitor.now_ns(), shown.incident)
 
 
 def present(shown: Shown) -> Shown:
-    """Show the live cluster, with the incident if that lasts. A file is closed."""
+    """Return the live view, which keeps an ongoing incident; the start page if there is no live cluster."""
     content, live = content_of(shown), live_of(shown)
     if content is None or live is None:
         return StartPage()
@@ -158,22 +201,25 @@ def present(shown: Shown) -> Shown:
 
 
 def closed(shown: Shown) -> Shown:
-    """Close what is in front. For the live cluster itself nothing changes: only its owner can stop monitoring it."""
+    """Return the view without its frontmost page, pause, replay or incident.
+
+    The live cluster itself stays: only its owner can stop monitoring it.
+    """
     if isinstance(shown, Page):
         return shown.behind or StartPage()
     return with_incident(shown, None) if isinstance(shown, Live) else present(shown)
 
 
 def escaped(shown: Shown) -> Shown:
-    """Go back one step. A key that is pressed so often closes no file."""
+    """Return the view after Escape: as `closed`, but a file stays open, because the key is pressed so often."""
     return with_incident(shown, None) if isinstance(shown, File) else closed(shown)
 
 
 def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
-    """Follow a change of the open clusters.
+    """Return the view after the open clusters have changed to `clusters`.
 
-    If the live one was closed, or there is none, the first one takes its place. If it has another monitor, its past
-    stays open as long as the journal is the same.
+    If the live cluster was closed, or there is none, the first cluster with a monitor takes its place. If the live
+    cluster has a new monitor, its past stays open as long as the journal is the same.
     """
     content, before = content_of(shown), live_of(shown)
     if before is not None and before.cluster in clusters:

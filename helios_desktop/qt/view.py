@@ -32,11 +32,17 @@ _ZONE_CHECK_MS: Final = 5_000
 
 
 class ViewContext(QObject):
-    """Widgets read this when they are painted, and connect to the signals that need an immediate response.
+    """The state that all widgets of a window share: the shown cluster and time, the theme and the time format.
 
-    navigator:    changes what is shown
-    theme, times: the colours and the time format
-    settings:     those of the window, which remember choices; None if nothing is remembered
+    Widgets read it when they are painted, and connect to the signals that need an immediate response.
+
+    Args:
+        theme: The initial colours. Change them with `set_appearance`.
+        times: The initial time format.
+        settings: The window's settings, which store the user's choices; None to store nothing.
+
+    Attributes:
+        navigator: Changes what is shown.
     """
 
     source_changed = Signal()
@@ -121,7 +127,7 @@ class ViewContext(QObject):
 
     @property
     def is_covered(self) -> bool:
-        """Whether the start page, or that of all clusters, is shown instead of the panels."""
+        """Whether the start page or the *All clusters* page is shown instead of the panels."""
         return isinstance(self.navigator.shown, Page) or self.source is None
 
     @property
@@ -172,7 +178,7 @@ class ViewContext(QObject):
 
     @property
     def description(self) -> IncidentDescription | None:
-        """The description of that incident."""
+        """The description of `incident`; None if no incident is shown."""
         return self._description
 
     @property
@@ -191,7 +197,7 @@ class ViewContext(QObject):
 
     @property
     def state(self) -> ClusterState:
-        """The state to draw."""
+        """The state to draw: live, paused or replayed. It is empty without a source."""
         content = content_of(self.navigator.shown)
         if isinstance(content, Paused):
             return content.state
@@ -209,7 +215,7 @@ class ViewContext(QObject):
 
     @property
     def now_ns(self) -> int:
-        """The time for which `state` is drawn."""
+        """The time for which `state` is drawn, in epoch nanoseconds; 0 without a source."""
         content = content_of(self.navigator.shown)
         if isinstance(content, Paused):
             return content.at_ns
@@ -222,7 +228,7 @@ class ViewContext(QObject):
 
     @property
     def health(self) -> ClusterHealth:
-        """The health of the cluster at that time."""
+        """The health of the cluster at `now_ns`."""
         return ClusterHealth(headline="", detail="") if self.source is None else assess(self.state, self.now_ns)
 
     @property

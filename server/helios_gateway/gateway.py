@@ -76,10 +76,18 @@ def create_app(
     hubs: Mapping[str, Hub] = _NO_HUBS,
     paths: Mapping[str, str] = _NO_PATHS,
 ) -> web.Application:
-    """Create the HTTP application of one port. Requests without `?node=` get the data of `node`.
+    """Create the HTTP application of one port.
 
-    hubs:  all clusters by name, if they have names. Each is served below `/clusters/NAME`
-    paths: see `Gateway.paths`
+    Args:
+        node: The node for requests without `?node=`; "" for the main node.
+        hub: The hub of the default cluster, whose paths have no prefix.
+        auth: Creates and verifies the tokens.
+        access: Decides what each user and address is allowed to do.
+        fault_routes: The route for fault injection; None for a real cluster.
+        client_limits: The limits that all ports share.
+        health: The routes of the probes and of `/metrics`; None leaves them out.
+        hubs: The hubs of all named clusters, by name. Each cluster is served below `/clusters/NAME`.
+        paths: The path prefix of each cluster by name, from `Gateway.paths`, for the list of clusters.
     """
     app = web.Application(
         middlewares=[
@@ -204,11 +212,17 @@ async def _skip_chunks(request: web.Request, response: web.StreamResponse) -> No
 class GatewayOptions:
     """Options of a gateway.
 
-    port:         0 selects a free port
-    node:         the node whose data the port serves; "" for the main node of the cluster; None opens one port per node
-                  of a simulated cluster, with consecutive numbers from `port`
-    rules:        the access rules at the start; the current ones are in `Gateway.access`
-    tls:          None serves unencrypted HTTP
+    Attributes:
+        accounts: The users who can log in.
+        host: The address to listen on.
+        port: The port number; 0 selects a free port.
+        node: The node whose data the port serves; "" for the main node of the cluster. None opens one port per node of
+            a simulated cluster, with consecutive numbers from `port`.
+        rules: The access rules at the start. `Gateway.access` has the current rules.
+        limits: The periods of messages, and the limits on clients.
+        lifetimes: How long tokens and signing keys are valid.
+        tls: The server's context; None serves unencrypted HTTP.
+        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
     """
 
     accounts: Accounts = field(repr=False)
@@ -228,11 +242,13 @@ class SourceError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """The clusters to serve, by name, and what comes with them.
+    """The clusters to serve, with their health checks and background tasks.
 
-    health:    replaces the gateway's own checks
-    tasks:     run while the gateway serves. If one ends, the service stops
-    on_reload: called on SIGHUP
+    Attributes:
+        clusters: The clusters by name. The first is the default cluster.
+        health: Replaces the gateway's own checks; None keeps them.
+        tasks: Run while the gateway serves. If a task ends, the service stops.
+        on_reload: Called on SIGHUP.
     """
 
     clusters: Mapping[str, ClusterBackend]
@@ -244,16 +260,25 @@ class Workload:
 class Gateway:
     """Serves clusters while the context manager `serving` is active.
 
-    cluster: the default cluster, whose paths have no prefix
-    hub:     the hub of that cluster
-    ports:   the open ports by node
-    failed:  set when a task has failed; the error is logged, and all sockets are closed
+    Args:
+        clusters: At least one cluster, by name. Each is served below `/clusters/NAME`, unless its name is "".
+        options: The address, the accounts and the limits.
+        health: The checks for `/readyz`; None for the default checks.
+
+    Attributes:
+        cluster: The first cluster, which is also served without a prefix.
+        hub: The hub of the first cluster.
+        access: The access policy, whose rules can be replaced.
+        metrics: The counters for `/metrics`.
+        client_limits: The limits that all ports share.
+        ports: The ports by node. The key is "" for a port that follows the main node of a real cluster.
+        failed: Set when a task has failed. The error is logged, and all sockets are closed.
     """
 
     def __init__(
         self, clusters: Mapping[str, ClusterBackend], options: GatewayOptions, health: GatewayHealth | None = None
     ) -> None:
-        """`clusters` maps names to clusters. Each name is a path prefix; the first cluster is the default one."""
+        """Create the hubs and the services that they share. No port is opened yet."""
         now_ns = options.now_ns
         self.clusters = clusters
         self.cluster = next(iter(clusters.values()))
@@ -316,7 +341,7 @@ class Gateway:
         self.client_limits.connections.close()
 
     def paths(self) -> dict[str, str]:
-        """Return the path of each cluster by its name. The first one needs none."""
+        """Return the URL prefix of each cluster by name: "" for the first cluster, `/clusters/NAME` for the others."""
         first, *others = self._hubs
         return {first: ""} | {name: f"{CLUSTER_PREFIX}/{quote(name, safe='')}" for name in others}
 

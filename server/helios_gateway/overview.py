@@ -42,9 +42,16 @@ _Steps = list[dict[str, str]]
 
 
 class Overview:
-    """Describes one cluster for the page. Its incidents are the latest of the recording, which `add` keeps up to date.
+    """Describes one cluster for the web page. It keeps the latest incidents, which `add` updates.
 
-    unread: a journal with incidents that may be missing. It is read only when a page is open
+    Args:
+        name: The cluster's name.
+        environment: The label of the cluster's environment, such as "DEMO".
+        rows: The incidents that are already known.
+
+    Attributes:
+        unread: A journal with incidents that may be missing here, or None. The caller sets it. It is read in the
+            background at the next `rows` or `describe`, so only when a page is open.
     """
 
     def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:

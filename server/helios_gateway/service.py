@@ -43,7 +43,14 @@ START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateErro
 
 
 class SystemdNotifier:
-    """Sends notifications to systemd (sd_notify(3)). Does nothing if `NOTIFY_SOCKET` is not set."""
+    """Sends notifications to systemd (sd_notify(3)). Does nothing if `NOTIFY_SOCKET` is not set.
+
+    Args:
+        environment: The environment variables of this process.
+
+    Attributes:
+        watchdog_s: The interval within which systemd expects WATCHDOG=1; None without a watchdog.
+    """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         path = environment.get("NOTIFY_SOCKET", "")
@@ -84,8 +91,16 @@ class GatewayService:
     """Runs a gateway until it is stopped.
 
     SIGTERM and SIGINT wait for clients to disconnect; a second signal stops immediately. SIGHUP reloads the
-    configuration and the certificate, and calls `on_reload`. `read_config` returns the current, checked configuration,
-    or raises `ConfigError`. `tasks` run while the gateway serves.
+    configuration and the certificate.
+
+    Args:
+        gateway: A gateway that is not serving yet.
+        config: The configuration with which the gateway was created.
+        read_config: Returns the current, checked configuration, or raises `ConfigError`.
+        certificates: Reloaded on SIGHUP and when their files change; None without TLS.
+        notifier: Reports the state to systemd.
+        on_reload: Called after each reload, even if the reload has failed.
+        tasks: Run while the gateway serves. If a task ends, the service stops.
     """
 
     def __init__(
@@ -239,10 +254,18 @@ def check_files(loaded: LoadedConfig) -> Config:
 
 
 def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str], access: SourceOptions) -> bool:
-    """Serve until SIGINT or SIGTERM, and return True. If the gateway fails, return False.
+    """Run the gateway in a new event loop, and block until it stops.
 
-    `read_config` reloads the configuration on SIGHUP. `secrets` are the environment variables with passwords and
-    tokens. `access` says how to connect to each real cluster. Raises `START_ERRORS`.
+    If the gateway cannot start, this raises one of `START_ERRORS`.
+
+    Args:
+        config: The configuration, checked by `check_files`.
+        read_config: Reads and checks the configuration again on SIGHUP.
+        secrets: The environment variables with passwords and tokens, by name.
+        access: The options for the connection to each real cluster.
+
+    Returns:
+        True after SIGINT or SIGTERM; False if the gateway has failed.
     """
     tune()
     logs.configure(config.log.level, config.log.format)

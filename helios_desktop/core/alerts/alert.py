@@ -14,8 +14,11 @@ AlertKey = tuple[AlertKind, str]
 class Trouble(NamedTuple):
     """A part of a condition that is worth a notification.
 
-    name:       such as `outage` or `lost n1`. It means the same to all recorders, and stays if a cause becomes clearer
-    occurrence: rises if it comes back; 0 if that is no news. Each run counts for itself, so this is never shared
+    Attributes:
+        name: Such as `outage` or `lost n1`. The name means the same to all recorders, and stays if a cause becomes
+            clearer.
+        occurrence: Rises if the trouble comes back; 0 if a recurrence needs no notification. Each run counts for
+            itself, so the number is never shared.
     """
 
     name: str
@@ -25,12 +28,16 @@ class Trouble(NamedTuple):
 class Condition(Struct, frozen=True, gc=False):
     """Something that is wrong at one point in time.
 
-    subject:  distinguishes it from others of its kind: a topic or an observer; "" if there can be only one
-    text:     one or two sentences
-    since_ns: since when it has been so, if that is known
-    severity: NOTICE if an alert continues, but none begins
-    due, named: see `Urgency`
-    nodes:    the members that `text` is about
+    Attributes:
+        kind: An incident of the cluster, or the kind of problem that the monitor itself has.
+        subject: Distinguishes conditions of one kind: an `Incident.subject`, an observer or a host; "" if there can be
+            only one.
+        text: One or two sentences.
+        severity: With NOTICE, an active alert continues, but no new alert begins.
+        since_ns: When the condition began, since the Unix epoch; None if unknown.
+        nodes: The members that `text` is about.
+        due: The troubles that have lasted long enough for a notification.
+        named: All troubles that a notification would mention now, including `due`.
     """
 
     kind: AlertKind
@@ -51,14 +58,20 @@ class Condition(Struct, frozen=True, gc=False):
 class Alert(Struct, frozen=True, gc=False):
     """A condition that lasted long enough to be reported. A cluster has one active alert per key at most.
 
-    number:   rises with each alert of the cluster
-    severity: the highest one that the condition has had for long enough
-    since_ns: since when the condition has been true, which is earlier than the alert
-    until_ns: when it was resolved; None while it is active
-    after_ns: it was resolved after this time and until `until_ns`
-    times:    how often the condition was true, if it came back soon
-    troubles: what was announced so far; see `Urgency`
-    nodes:    the members that `text` is about
+    Times are nanoseconds since the Unix epoch.
+
+    Attributes:
+        number: Rises with each alert of the cluster.
+        kind: The `Condition.kind`.
+        subject: The `Condition.subject`.
+        text: The latest text of the condition.
+        severity: The highest severity that the condition has had for long enough.
+        since_ns: When the condition began, which can be earlier than the alert.
+        after_ns: When the condition was last known to hold. Its end lies between this time and `until_ns`.
+        until_ns: When the condition ended; None while the alert is active.
+        times: How often the condition has occurred; more than 1 if it came back soon after it had cleared.
+        nodes: The members that `text` is about.
+        troubles: What was announced so far; see `Urgency`.
     """
 
     number: int
@@ -75,5 +88,5 @@ class Alert(Struct, frozen=True, gc=False):
 
     @property
     def key(self) -> AlertKey:
-        """The key that identifies the condition behind it."""
+        """The kind and the subject of the alert's condition."""
         return self.kind, self.subject

@@ -19,9 +19,13 @@ _ALERT_DELAY_NS: Final = 2_000_000_000
 
 
 def event_of_alert(log: EventLog, alert: Alert) -> int | None:
-    """Return the number of the latest event that shows the alert, or of the last one before it; None without events.
+    """Find the event to which an alert links in the timeline.
 
-    Call it when the alert begins, because a later event may be about another alert.
+    Call this when the alert begins, because a later event may be about another alert.
+
+    Returns:
+        The number in `log` of the latest event that shows the alert, preferably about one of its members. Without such
+        an event, the last event before the alert, or else the oldest event. None if the log is empty.
     """
     types = _ALERT_TYPES.get(alert.kind, frozenset[str]())
     found = log.select(EventFilter(types=types, since_ns=alert.since_ns - _ALERT_DELAY_NS), log.first) if types else []

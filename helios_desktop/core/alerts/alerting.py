@@ -25,9 +25,14 @@ from helios_desktop.core.system.tasks import in_background
 class ClusterAlerting:
     """The alerts of one cluster. Once per second, it checks the source that was last passed to `follow`.
 
-    `notifier` delivers them to the webhook and the command.
-    `notify` is called with each alert that the user wants to know about, when it begins, gets a higher severity, or is
-    resolved. During quiet hours it is called later: when they end, and not for what began and was resolved meanwhile.
+    Args:
+        settings: Returns the current settings.
+        notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
+        notify: Called with each alert that the settings select, when the alert begins, gets worse or is resolved.
+            During quiet hours the call waits for their end, and is dropped if the alert both began and was resolved
+            meanwhile.
+        on_change: Called after each change of `all`.
+        now: Returns the local time, for quiet hours and for the number of the first alert.
     """
 
     def __init__(
@@ -39,7 +44,6 @@ class ClusterAlerting:
         on_change: Callable[[], None] = lambda: None,
         now: Callable[[], datetime] = local_time,
     ) -> None:
-        """`on_change` is called after each change of `all`."""
         self._settings = settings
         self.notifier = notifier
         self._notify = notify
@@ -62,7 +66,7 @@ class ClusterAlerting:
         )
 
     def follow(self, source: Monitor | None) -> None:
-        """Check this source from now on. The alerts continue."""
+        """Check `source` instead of the previous source; None stops the checks. The existing alerts are kept."""
         if source is not self.source:
             self.stop()
             self.source = source
@@ -134,8 +138,14 @@ async def notifying(
 ) -> AsyncIterator[ClusterAlerting]:
     """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
 
-    Call `follow` of the result with the monitor of the cluster. `folder` is that of the journals. For `is_sending`, see
-    `Notifier`.
+    Args:
+        config: The cluster, which determines the file of the notification log.
+        folder: The folder of the journals.
+        settings: Returns the current settings.
+        is_sending: Returns False while another gateway sends the cluster's alerts; see `Notifier`.
+
+    Yields:
+        The alerting, with its notifier running. Nothing is checked until you pass the cluster's monitor to `follow`.
     """
     alerting = ClusterAlerting(settings, Notifier(settings, notification_log_of(config, folder), is_sending=is_sending))
     async with in_background(alerting.notifier.run(), "notifier"):

@@ -56,16 +56,18 @@ _log = logging.getLogger(__name__)
 class Notification(Struct, frozen=True):
     """What is sent when an incident begins, changes or is resolved.
 
-    cluster:     its name
-    environment: its label, such as PROD; "" for none
-    id:          the same for all notifications of one alert, and never used again
-    text:        one sentence, without the name of the cluster
-    since_ns:    when the alert's condition began, in nanoseconds since the epoch
-    until_ns:    when it was resolved; None if it is active
-    repeat:      0 for the first notification, and higher for each update or reminder
-    is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
-    nodes:       the members that this or an earlier notification of the alert is about
-    troubles:    likewise, what was announced; see `SentAlert.announcement`
+    Attributes:
+        cluster: The cluster's name.
+        environment: The cluster's label, such as PROD; "" for none.
+        id: The same for all notifications of one alert, and never used again.
+        severity: The highest severity of the alert so far.
+        text: One sentence, without the name of the cluster.
+        since_ns: When the alert's condition began, in nanoseconds since the epoch.
+        until_ns: When the alert was resolved; None while it is active.
+        repeat: 0 for the first notification, and higher for each update or reminder.
+        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
+        nodes: The members that this or an earlier notification of the alert is about.
+        troubles: The troubles announced so far, named by `SentAlert.announcement`.
     """
 
     cluster: str
@@ -96,9 +98,12 @@ def channel_name(channel: AlertChannel) -> str:
 class ChannelResult(Struct, frozen=True):
     """The result of a test at one channel.
 
-    took_s: its duration
-    text:   a whole sentence: what happened
-    advice: the next step for the user, "" for none
+    Attributes:
+        step: The channel that was tested.
+        outcome: OK if the notification was delivered, otherwise FAILED.
+        took_s: How long the attempt took.
+        text: What happened, as a sentence.
+        advice: The next step for the user, "" for none.
     """
 
     step: AlertChannel
@@ -109,10 +114,12 @@ class ChannelResult(Struct, frozen=True):
 
 
 class DeliveryError(Exception):
-    """A notification was not delivered. The message is a sentence without secrets.
+    """A notification was not delivered.
 
-    advice:        the next step for the user
-    retry_after_s: how long the server asks to wait
+    Args:
+        summary: The error message: a sentence without secrets.
+        advice: The next step for the user.
+        retry_after_s: How long the server asks to wait; 0 if it does not.
     """
 
     def __init__(self, summary: str, advice: str, retry_after_s: float = 0.0) -> None:
@@ -128,7 +135,20 @@ def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
 
 
 async def deliver(channel: AlertChannel, settings: AlertSettings, notification: Notification) -> str:
-    """Send a notification once, to a channel that is set. Return a sentence about that. Raises `DeliveryError`."""
+    """Send a notification once, without retrying.
+
+    Args:
+        channel: Where to send the notification. The channel must be set in `settings`.
+        settings: Has the URL of the webhook, or the command line.
+        notification: Sent as its `notification_record`. A command gets the record as JSON on standard input, and in
+            `HELIOS_*` environment variables.
+
+    Returns:
+        A sentence for the user, such as `Delivered to example.com.`
+
+    Raises:
+        DeliveryError: The delivery failed, for whatever reason.
+    """
     with _hiding_internal_errors():
         target, record = channels_of(settings)[channel], notification_record(notification)
         if channel is AlertChannel.COMMAND:
@@ -137,7 +157,11 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
 
 
 async def send_heartbeat(url: str) -> None:
-    """Post an empty JSON object once. Raises `DeliveryError`."""
+    """Post an empty JSON object to `url`, without retrying.
+
+    Raises:
+        DeliveryError: The request failed, or the status was not 2xx.
+    """
     with _hiding_internal_errors():
         await _post(url, {})
 

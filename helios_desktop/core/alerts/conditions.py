@@ -38,8 +38,10 @@ class EndedCondition(Struct, frozen=True, gc=False):
 class ConditionReport(Struct, frozen=True, gc=False):
     """The present conditions.
 
-    unknown: kinds that may have further conditions, because data is missing
-    ended:   what is known about conditions that ended since the last report
+    Attributes:
+        conditions: The conditions that hold, however briefly.
+        unknown: Kinds that may have further conditions, because data is missing.
+        ended: The final text and the end of the conditions that ended since the last report, by kind and subject.
     """
 
     conditions: tuple[Condition, ...] = ()
@@ -50,7 +52,9 @@ class ConditionReport(Struct, frozen=True, gc=False):
 def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> ConditionReport:
     """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
 
-    events: the events of the last tick, which contain the final causes of incidents
+    Args:
+        state: The state after the tick.
+        events: The events of the last tick, which contain the final causes of incidents.
     """
     expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer, state)]
@@ -73,11 +77,15 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
 
 def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
-    """Return whether the state speaks against an alert whose condition is absent, and whose end was not observed.
+    """Return whether an alert seems to be over, given that its condition is absent but its end was not observed.
 
     After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
 
-    nodes, troubles: what the alert has named
+    Args:
+        key: The alert's kind and subject.
+        nodes: The members that the alert has named.
+        state: The current state.
+        troubles: The names of the troubles that the alert has announced.
     """
     kind, subject = key
     if kind == "not_recording":
@@ -192,12 +200,16 @@ _RESOLVE_DELAYS_S: Final = (3, 12, 60)
 class Alerts(Struct, frozen=True, gc=False):
     """The alerts of one cluster, as of the last check.
 
-    active:      in the order in which they began
-    resolved:    oldest first
-    pending:     since when a condition counts as seen, while it has not lasted long enough
-    cleared:     when the condition of an active alert disappeared
-    last_number: the number of the latest alert, 0 before the first
-    present:     the names of the troubles that were found, even if they have not lasted yet
+    The mappings are keyed by kind and subject.
+
+    Attributes:
+        checked_ns: The time of the last check; 0 before the first.
+        active: The active alerts, in the order in which they began.
+        resolved: The last `MAX_RESOLVED` resolved alerts, oldest first.
+        pending: For each condition that has not lasted long enough for an alert, since when (ns) it counts as seen.
+        cleared: For each active alert whose condition has disappeared, when (ns) that happened.
+        last_number: The number of the latest alert, 0 before the first.
+        present: The names of the troubles that were found, however briefly.
     """
 
     checked_ns: int = 0
@@ -210,9 +222,15 @@ class Alerts(Struct, frozen=True, gc=False):
 
 
 def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
-    """Return the present alerts, and the alerts that began, have worse news or were resolved with this check.
+    """Begin, update and resolve alerts. An alert neither begins nor ends while its condition is unknown.
 
-    An alert neither begins nor ends while its condition is unknown.
+    Args:
+        alerts: The result of the previous check; `Alerts()` for the first.
+        found: The current conditions, from `find_conditions`.
+        now_ns: The time of this check, since the Unix epoch. Checks should be about a second apart.
+
+    Returns:
+        The alerts to pass to the next check, and the alerts that began, got worse or were resolved with this check.
     """
     # With late timers, one check can see an incident end and the next one begin. That one waits for the next check.
     conditions = {condition.key: condition for condition in found.conditions if condition.key not in found.ended}

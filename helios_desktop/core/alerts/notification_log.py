@@ -39,11 +39,15 @@ _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 class SentAlert(Struct, frozen=True):
     """One alert, from its first notification until its end was delivered.
 
-    active, resolved: the latest notification of each status
-    delivered:        the channels that were set while it was active, with the stage that each has received
-    votes:            rises to an odd number if a recorder proposes the end, and to an even number if one objects
-    end_number:       the order of the ends in the log, which the clocks of several recorders cannot give
-    over:             the troubles of `active` that a recorder has seen to be over
+    Attributes:
+        kind: The `Alert.kind`.
+        subject: The `Alert.subject`.
+        active: The latest notification that says that the alert is active.
+        resolved: The notification of the end; None while the alert is active.
+        delivered: The channels that were set while the alert was active, with the stage that each has received.
+        votes: Rises to an odd number if a recorder proposes the end, and to an even number if one objects.
+        end_number: The order of the ends in the log, which the clocks of several recorders cannot give.
+        over: The troubles of `active` that a recorder has seen to be over.
     """
 
     kind: AlertKind
@@ -68,8 +72,15 @@ class SentAlert(Struct, frozen=True):
     def announcement(self, trouble: Trouble, taken: Collection[str] = ()) -> str:
         """Return the name in the log for trouble that a recorder has just found, such as `outage 2`.
 
-        The log does the counting, because a recorder may not have seen the earlier outages. It is the latest name,
-        unless that is over, or the recorder has `taken` it for an earlier occurrence. Then it is the next one.
+        The log numbers the occurrences, because a recorder may not have seen the earlier ones.
+
+        Args:
+            trouble: The trouble. If its `occurrence` is 0, its name is returned without a number.
+            taken: The names that this recorder has used for earlier occurrences.
+
+        Returns:
+            The latest announced name of the trouble. If that name is in `over` or `taken`, the name with the next
+            number.
         """
         if not trouble.occurrence:
             return trouble.name
@@ -80,7 +91,10 @@ class SentAlert(Struct, frozen=True):
         return following if latest in self.active.troubles and (latest in self.over or latest in taken) else latest
 
     def due(self, channel: AlertChannel) -> Notification | None:
-        """Return what the channel must get next. An alert that is over by now is still sent before its end."""
+        """Return the next notification for the channel; None if the channel is up to date, or not in `delivered`.
+
+        An alert that is already resolved is still sent as active first.
+        """
         stage = self.delivered.get(channel)
         if stage is None:
             return None
@@ -103,7 +117,14 @@ def _stage(notification: Notification) -> Stage:
 
 
 def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
-    """Return the entry for a new alert."""
+    """Return the entry for a new alert. Nothing is due until `with_channels` adds channels.
+
+    Args:
+        log: The existing entries, only read to choose an unused id.
+        alert: The new alert.
+        cluster: The cluster's name.
+        environment: The cluster's label, such as PROD; "" for none.
+    """
     first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
     alert_id, times = first_id, 1
     while alert_id in log:  # a crash loop, for example, is dated back to an earlier incident
@@ -116,9 +137,13 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
 
 
 def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[str] = frozenset()) -> SentAlert:
-    """Return the entry of an alert that is active. `troubles` has the `announcement` of each of its troubles.
+    """Return the entry of an active alert, due again if there is a higher severity, a reminder or a new trouble.
 
-    It is due again with a higher severity, a reminder, or trouble that it has not announced yet.
+    Args:
+        entry: The alert's entry so far.
+        alert: The alert as of this check.
+        now_ns: The time of the check. Alerts about the monitor itself get a reminder every `REPEAT_NS`.
+        troubles: The `SentAlert.announcement` of each of the alert's troubles.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
     reminders = 0 if alert.kind == "incident" else (now_ns - active.since_ns) // REPEAT_NS
@@ -137,12 +162,12 @@ def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[s
 
 
 def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAlert:
-    """Return the entry, due at each of these channels that it did not have."""
+    """Return the entry with these channels added. The alert is due at each new channel."""
     return replace(entry, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 
 def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
-    """Return the entry with a proposal to end it, or with an objection if there is a proposal."""
+    """Return the entry with a proposal to end the alert if `is_over`, or else with an objection to any proposal."""
     return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
 
 
@@ -154,7 +179,14 @@ def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
 
 
 def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = True) -> SentAlert:
-    """Return the entry of an alert that is over."""
+    """Return the entry with the notification of the alert's end.
+
+    Args:
+        entry: The entry of the active alert.
+        text: The alert's final sentence.
+        until_ns: When the condition ended. A time before its start is raised to the start.
+        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
+    """
     until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back
     return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))
 
@@ -165,7 +197,7 @@ def moved(entry: SentAlert, by_ns: int) -> SentAlert:
 
 
 def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:
-    """Return the entry after a channel has accepted a notification."""
+    """Return `entry` after `channel` has accepted `notification`. The channel's stage never goes back."""
     stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
     return replace(entry, delivered={**entry.delivered, channel: stage})
 
@@ -201,7 +233,15 @@ def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
 
 
 def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
-    """Return the log in order, without old finished entries, and how many due ones had to be dropped."""
+    """Drop the finished entries beyond `KEPT_ENTRIES`, and any entries beyond `MAX_ENTRIES`.
+
+    Args:
+        log: The log, which is not modified.
+        channels: The channels that are set. A resolved entry is finished if nothing is due at any of them.
+
+    Returns:
+        The remaining log, oldest first, and how many unfinished entries had to be dropped.
+    """
     entries = sorted(log.items(), key=lambda item: (item[1].active.since_ns, item[0]))
     ends = sorted((entry.end_number, entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved)
     due = [key for *_order, key in ends if any(map(log[key].due, channels))]

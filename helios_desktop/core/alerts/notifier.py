@@ -62,8 +62,16 @@ def local_time() -> datetime:
 class Notifier:
     """Sends the alerts of one cluster to the webhook and the command in the settings, while `run` runs.
 
-    Each channel is retried until it accepts a notification, independently of the other one. So it can get one twice, if
+    Each channel is retried independently until it accepts a notification. So a channel can get a notification twice, if
     its response was lost or the process was killed.
+
+    Args:
+        settings: Called for each attempt, so that changes take effect immediately.
+        path: The file of the notification log, which the constructor reads; None keeps the log in memory.
+        is_sending: Returns False while another gateway sends the cluster's alerts. Then this notifier sends only
+            `OWN_KINDS`, and what is still due after `STANDBY_CHECKS`.
+        now: Returns the local time, for quiet hours.
+        sleep: Waits for the given seconds between retries.
     """
 
     def __init__(
@@ -75,13 +83,6 @@ class Notifier:
         now: Callable[[], datetime] = local_time,
         sleep: Callable[[float], Awaitable[object]] = asyncio.sleep,
     ) -> None:
-        """Read the log of the last run.
-
-        settings:   is called for each attempt, so that changes take effect immediately
-        path:       the file of the log; None keeps it in memory
-        is_sending: false while another gateway sends the alerts of the cluster. Then `OWN_KINDS` are sent, and
-                    what is still due after `STANDBY_CHECKS`
-        """
         self._settings = settings
         self._path = path
         self._is_sending = is_sending
@@ -133,7 +134,13 @@ class Notifier:
         self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
 
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
-        """Compare the log with the alerts. Call it after each check, with the result of `check_alerts`."""
+        """Bring the notification log up to date, so that `run` delivers what is due. Call this once per check.
+
+        Args:
+            source: The cluster that was checked.
+            alerts: The first result of `check_alerts`.
+            changed: The second result of `check_alerts`.
+        """
         settings, config = self._settings(), source.config
         channels = channels_of(settings)
         if channels and not self._has_file:

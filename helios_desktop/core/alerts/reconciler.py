@@ -45,8 +45,15 @@ _OVER_CHECKS: Final = 3
 class AlertCheck:
     """What a recorder knows after one check.
 
-    alerts, changed: the result of `check_alerts`
-    wanted:          the active alerts that can get a new entry now, according to the settings
+    Attributes:
+        cluster: The cluster's name.
+        environment: The cluster's label, such as PROD; "" for none.
+        state: The state that was checked.
+        alerts: The first result of `check_alerts`.
+        changed: The alerts that began, got worse or were resolved with this check.
+        wanted: The active alerts that can get a new entry now, according to the settings.
+        channels: The channels that are set.
+        has_lease: Whether this recorder sends the cluster's alerts; False for a standby.
     """
 
     cluster: str
@@ -76,7 +83,11 @@ class AlertCheck:
         return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
 
     def worded(self, alert: Alert) -> Alert:
-        """Return an alert as it is entered. Data that only a standby lacks says nothing about the cluster."""
+        """Return the alert as it is written to the notification log.
+
+        A standby's `observer_lost` becomes a warning about its own connection, because data that only a standby lacks
+        says nothing about the cluster. Other alerts are unchanged.
+        """
         if self.has_lease or alert.kind != "observer_lost":
             return alert
         text = (

@@ -25,9 +25,11 @@ PAST_OUTAGE: Final = "past outage"
 class Urgency(NamedTuple):
     """The trouble of an incident that was found at the last tick.
 
-    severity: the highest that has lasted; NOTICE if nothing has
-    due:      the troubles that have lasted
-    named:    these, and the others that a notification would mention now. They then need none of their own
+    Attributes:
+        severity: The highest severity that has lasted long enough; NOTICE if none has.
+        due: The troubles that have lasted long enough for a notification.
+        named: `due`, and the other troubles that a notification would mention now. A trouble that was mentioned needs
+            no notification of its own.
     """
 
     severity: Severity
@@ -70,7 +72,12 @@ def _unannounced_outages(incident: Incident) -> int:
 
 
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:
-    """Return whether an incident can be the trouble that an earlier run has announced. A hiccup continues no loss."""
+    """Return whether an incident can be the trouble that an earlier run has announced.
+
+    Args:
+        incident: An open incident. Mere slowness counts only if slowness was announced.
+        announced: The `Notification.troubles` of the earlier alert.
+    """
     is_hiccup = set(_troubles(incident)) == {_SLOW} and _SLOW not in announced
     return incident.severity > Severity.NOTICE and not is_hiccup
 

@@ -133,7 +133,11 @@ def store(state: ClusterState) -> bytes:
 
 
 def restore(stored: bytes) -> ClusterState:
-    """Return the state that this version or an earlier one has stored. Raises `CheckpointError`."""
+    """Return the state from the bytes that `store` returned in this version or an earlier one.
+
+    Raises:
+        CheckpointError: The bytes are damaged or too large, or have an unknown layout or source, or impossible numbers.
+    """
     try:
         decoded = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES))
         _upgrade_from_0_2_0(decoded)

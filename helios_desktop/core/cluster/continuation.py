@@ -48,7 +48,16 @@ def first_tick(at_ns: int, seen: LastSeen) -> Observation:
 def compare_with_last_run(
     state: ClusterState, events: Sequence[Event], observation: Observation
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Add what has changed since the last run to the events of an observation. Each fact is compared once."""
+    """Add what has changed since the last run to the events of an observation. Each fact is compared once.
+
+    Args:
+        state: The state after the observation.
+        events: The events found for the observation so far.
+        observation: Any observation. A `first_tick` supplies the facts of the last run.
+
+    Returns:
+        The state, whose `last_seen` has the facts that remain to be compared, and `events` followed by the new events.
+    """
     is_tick, seen, found = observation.kind is Kind.TICK, state.last_seen, list[Event]()
     if is_tick and observation.source == _SOURCE:
         seen = _decode(observation)
@@ -89,7 +98,7 @@ def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observati
 
 
 def members_of_another_cluster(before: ClusterState, after: ClusterState) -> frozenset[str]:
-    """Return the members that the servers list now, if none of them was known; otherwise an empty set."""
+    """Return the members that the servers list in `after`, if `before` knew only other members; else an empty set."""
     listed = {
         member.id
         for observer in after.observers.values()

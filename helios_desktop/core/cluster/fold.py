@@ -90,7 +90,15 @@ class _Update(NamedTuple):
 
 
 def fold(state: ClusterState, observation: Observation) -> FoldResult:
-    """Apply one observation. The event of a message itself comes first, then the events that follow from it."""
+    """Apply one observation to the state of a cluster. The function is pure, and accepts malformed messages.
+
+    Args:
+        state: The state after the previous observation; `ClusterState()` for the first.
+        observation: The next observation. Incidents begin and end only at ticks, which should come once per second.
+
+    Returns:
+        The new state, and the events. The event of a message itself comes before the events that follow from it.
+    """
     last_ns, is_tick = state.now_ns, observation.kind is Kind.TICK
     state = track_lateness(state, observation.received_ns, is_tick=is_tick)
     if is_tick:

@@ -56,7 +56,16 @@ class _AnyState(Struct):
 
 
 def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
-    """Return the state of a checkpoint of any version, after a trial of the fold. Raises `CheckpointError`."""
+    """Return the state of a checkpoint of any version, rebuilt from its last reports if a trial of the fold fails.
+
+    Args:
+        stored: The checkpoint, from `checkpoint.store`.
+        fold_version: The `FOLD_VERSION` that wrote the checkpoint. If it differs from ours and `restore` fails,
+            `restore_foreign` is used.
+
+    Raises:
+        CheckpointError: The checkpoint cannot be read.
+    """
     try:
         state = restore(stored)
     except CheckpointError:
@@ -67,7 +76,12 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
 
 
 def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
-    """Return `step(state)` for a state that goes back to a checkpoint. If that fails, repeat it with a rebuilt one."""
+    """Return `step(state)`. If that raises, log a warning and retry once with a state rebuilt from the last reports.
+
+    Args:
+        step: Must be safe to call twice. An exception of the second call propagates.
+        state: A state that derives from a checkpoint.
+    """
     try:
         return step(state)
     except Exception:  # noqa: BLE001 - an error of the fold itself is raised again below
@@ -95,7 +109,14 @@ def _tried(state: ClusterState) -> ClusterState:
 
 
 def restore_foreign(stored: bytes) -> ClusterState:
-    """Return a state that knows the servers and their last reports, but no past. Raises `CheckpointError`."""
+    """Rebuild a state by folding the observations in a checkpoint of any version again.
+
+    Returns:
+        A state with the servers, their last reports and the members, but without history, health or incidents.
+
+    Raises:
+        CheckpointError: The bytes cannot be decoded, or name an unknown source.
+    """
     try:
         read = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES), type=_AnyState)
         found = dict.fromkeys(

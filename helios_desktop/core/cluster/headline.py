@@ -31,7 +31,14 @@ _PARTIAL_LIST: Final = (
 
 
 class Summary(NamedTuple):
-    """The fields of `ClusterHealth` with these names."""
+    """The overall verdict on a cluster, which becomes the fields of `ClusterHealth` with the same names.
+
+    Attributes:
+        level: The cluster's health.
+        headline: A few words without a full stop.
+        detail: The sentences below the headline.
+        is_partial: No problem was found, but the reports cover only a part of the cluster.
+    """
 
     level: Health
     headline: str
@@ -40,7 +47,13 @@ class Summary(NamedTuple):
 
 
 def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> Summary:
-    """Return the level, the headline and the detail. `findings` are sorted, most important first."""
+    """Return the health level of the cluster, with its headline and detail.
+
+    Args:
+        facts: The input of the rules.
+        findings: The results of `Rule.merge`, most important first.
+        tolerance: How many more voters can fail without a loss of quorum; None if unknown.
+    """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
         if facts.evidence.capabilities.has_hindsight:
@@ -67,7 +80,7 @@ def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
 
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
-    """Return the view before any member is known: what each address does, and what helps."""
+    """Return the unknown health shown before any member is known. Its detail says why the connections fail."""
     names: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
     for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
@@ -91,7 +104,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
 
 
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
-    """Return the open incident of the most important problem."""
+    """Return the open incident of the most important problem in `health`; None if no problem has an incident."""
     problems = (finding for finding in health.findings if finding.level is not Health.HEALTHY)
     for finding, incident in product(problems, reversed(state.open_incidents)):
         if any(span.is_lasting and span.cause == finding.cause for span in incident.spans):
@@ -106,7 +119,11 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
-    """Return when the fault began that the headline names, so that it has one duration; or else the level."""
+    """Return when the fault in the headline began, so that the headline and the incident show the same duration.
+
+    Returns:
+        Nanoseconds since the Unix epoch. Without such a fault, `health.since_ns`. None if `health.is_partial`.
+    """
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched
     named = {finding.cause for finding in health.findings[:1] if finding.level is not Health.HEALTHY}

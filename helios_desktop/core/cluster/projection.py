@@ -22,7 +22,17 @@ StoredEvents = tuple[Event, ...] | None
 def fold_as_recorded(
     state: ClusterState, observation: Observation, stored: StoredEvents
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Fold an observation. Stored events and their incidents take the place of what this version would find."""
+    """Fold an observation, and keep the conclusions of the version that recorded it.
+
+    Args:
+        state: The state before the observation.
+        observation: The next observation.
+        stored: The recorded events of the observation, which replace the events and incidents that this version finds.
+            With None, this is the same as `fold`.
+
+    Returns:
+        The new state, and the events.
+    """
     after, events = fold(state, observation)
     if stored is None:
         return after, events
@@ -35,10 +45,13 @@ def fold_as_recorded(
 class ClusterProjection:
     """What is known about one cluster, live and in a replay alike.
 
-    state:  replaced with every observation, so that it can be compared by identity
-    log:    the latest events; changed in place
-    series: the data of the graphs; changed in place
-    is_restored: the state goes back to a checkpoint, so it is repaired if the fold fails
+    The arguments are also attributes.
+
+    Args:
+        state: Replaced with every observation, so that it can be compared by identity.
+        log: The latest events; changed in place.
+        series: The data of the graphs; changed in place.
+        is_restored: The state derives from a checkpoint, so it is repaired if the fold fails.
     """
 
     def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore, *, is_restored: bool = False) -> None:
@@ -51,6 +64,10 @@ class ClusterProjection:
         """Apply one observation. Return it with its events and their numbers in the log.
 
         If the fold raises an exception, the state stays as it was.
+
+        Args:
+            observation: The next observation.
+            stored: The events that another version has recorded for the observation; None lets the fold derive them.
         """
         step = partial(self._apply_to, observation=observation, stored=stored)
         return with_repair(step, self.state) if self.is_restored else step(self.state)
@@ -63,5 +80,11 @@ class ClusterProjection:
 
 
 def blank_projection(now_ns: int, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:
-    """Return the projection of a cluster about which nothing is known yet."""
+    """Return the projection of a cluster about which nothing is known yet.
+
+    Args:
+        now_ns: The time of the initial state, since the Unix epoch.
+        first_event: The number that the first event gets.
+        max_events: The capacity of the event log.
+    """
     return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(max_events, first_event), SeriesStore())

@@ -42,12 +42,14 @@ NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 class TopicState(Struct, frozen=True, gc=False):
     """One subscription of an observer.
 
-    requested:    what our last `subscribe` said; a client that never subscribed gets all topics
-    requested_ns: when that was sent, None if it was not
-    resumed_ns:   when it was last turned on after it was off, 0 for never. No message was due before that
-    is_confirmed: messages confirm the subscription, or their absence for two periods confirms the unsubscribe
-    count:        messages since the session began
-    rate_hz:      over the last ten seconds
+    Attributes:
+        requested: Whether our last `subscribe` included the topic. A client that never subscribed gets all topics.
+        requested_ns: When the request was sent; None if there was none.
+        resumed_ns: When the topic was last turned on again; 0 for never. No message was due before that.
+        is_confirmed: Messages confirm the subscription, or their absence for two periods confirms the unsubscribe.
+        count: Messages since the session began.
+        rate_hz: Messages per second over the last ten seconds.
+        last_seen_ns: When the last message arrived; None before the first.
     """
 
     requested: bool = True
@@ -76,15 +78,18 @@ class CounterSample(Struct, frozen=True, gc=False):
 class MessageCounters(Struct, frozen=True, gc=False):
     """Data quality of one observer: counts since its session began.
 
-    by_type:         messages by type; the types beyond `MAX_MESSAGE_TYPES` are counted together as "other"
-    unknown:         messages of an unknown type
-    partly_parsed:   messages and REST responses with a part that was left out, because its type or size was wrong
-    out_of_order:    messages that were stale or arrived twice, and were ignored
-    missed_statuses: status messages that should have arrived and did not. An estimate, because only the demo gateway
-                     numbers its messages
-    rest_responses, rest_failures: REST responses, and those of them with an error status
-    pushed:          changes of roles, members, snapshots and metrics that the server reported
-    inferred:        changes that were inferred; confirmed: those of them that the server reported as well
+    Attributes:
+        by_type: Messages by type; the types beyond `MAX_MESSAGE_TYPES` are counted together as "other".
+        unknown: Messages of an unknown type.
+        partly_parsed: Messages and REST responses with a part that was left out, because its type or size was wrong.
+        out_of_order: Messages that were stale or arrived twice, and were ignored.
+        missed_statuses: Status messages that should have arrived and did not. An estimate, because only the demo
+            gateway numbers its messages.
+        rest_responses: All REST responses.
+        rest_failures: REST responses with an error status.
+        pushed: Changes of roles, members, snapshots and metrics that the server reported.
+        inferred: Changes of these kinds that the monitor inferred.
+        confirmed: Inferred changes that the server reported as well.
     """
 
     by_type: Mapping[str, int] = MappingProxyType({})
@@ -166,12 +171,14 @@ class Freshness(Struct, frozen=True, gc=False):
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
-    """What successive latencies of one kind of RPC prove.
+    """The mean latency of one kind of RPC between two messages, derived from cumulative statistics.
 
-    fits:    pairs of messages in a row that can be totals; negative after one that cannot
-    digits:  the most digits after the point that an average had
-    mean_ms: of the RPCs between the last two counts; None unless it is proved
-    earlier: the count and the average in milliseconds of the earlier of the two messages that give `mean_ms`
+    Attributes:
+        fits: How many consecutive pairs of messages were consistent with cumulative totals; negative after a pair that
+            was not.
+        digits: The most decimal places that an average had.
+        mean_ms: The mean of the RPCs between the last two counts; None unless it is proved.
+        earlier: The count and the average in milliseconds of the earlier of the two messages that give `mean_ms`.
     """
 
     fits: int = 0
@@ -276,14 +283,22 @@ class ObserverState(Struct, frozen=True, gc=False):
 class NodeState(Struct, frozen=True, gc=False):
     """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.
 
-    member_id:   see `ListedMember`
-    reported_ns: when its own server last reported term and indices; None if it never did
-    is_stale:    these, its uptime and its snapshot are old, and must not look current
-    lag:         committed entries that it has not applied, by its own status or the leader's match index;
-                 lag_ns: when the newer of the two reports arrived
-    latency:     AppendEntries round trips from the leader to it, None for the leader; latency_ns: when reported
-    uptime_ns:   the uptime of the running process, as last reported
-    history:     starts, stops, crashes and elections in the past, if they were reported
+    Attributes:
+        id: The member's name.
+        address: The address from the member list; "" if unknown.
+        member_id: See `ListedMember.member_id`.
+        term: The member's own term.
+        commit_index: The commit index in the member's last status.
+        last_applied: The applied index in that status.
+        reported_ns: When the member's own server sent that status; None if it never did.
+        is_stale: The term, the indices, the uptime and the snapshot are old, and must not look current.
+        lag: How many committed entries the member lacks, by the leader's match index or by its own status.
+        lag_ns: When the newest report behind `lag` arrived. This is not a duration.
+        latency: AppendEntries round trips from the leader to the member; None for the leader.
+        latency_ns: When `latency` was reported. This is not a duration.
+        uptime_ns: The uptime of the running process, as last reported.
+        history: Starts, stops, crashes and elections in the past, if they were reported.
+        snapshot: The last snapshot that the member reported.
     """
 
     id: str
@@ -304,9 +319,14 @@ class NodeState(Struct, frozen=True, gc=False):
 
 
 class LeadershipSpan(Struct, frozen=True, gc=False):
-    """A period in which `leader` was known to lead. `until_ns` is None while it lasts.
+    """A period in which one member was known to lead.
 
-    elected_ns: when its election was seen; None if it was already leader when the monitor could see it again
+    Attributes:
+        leader: The member's name.
+        term: The leader's term; None if unknown.
+        since_ns: When the monitor learned that the member leads.
+        until_ns: When the period ended; None while it lasts.
+        elected_ns: When the election was seen; None if the member was already leader when the monitor saw it.
     """
 
     leader: str
@@ -339,7 +359,9 @@ PendingKey = tuple[str, str, str | int]
 class PendingEvent(Struct, frozen=True, gc=False):
     """An event that another report of the same change may still complete.
 
-    missing: what the server left out and a later status may add: "term", "address" or ""
+    Attributes:
+        event: The event as it was last emitted.
+        missing: What the server left out and a later status may add: "term", "address" or "".
     """
 
     event: Event
@@ -347,7 +369,14 @@ class PendingEvent(Struct, frozen=True, gc=False):
 
 
 class Rise(Struct, frozen=True, gc=False):
-    """Writes were applied up to `progress` in `term`, later than `after_ns` and by `at_ns`."""
+    """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
+
+    Attributes:
+        term: The term of the writes; 0 if unknown.
+        after_ns: The writes were applied later than this time.
+        at_ns: The time of the status that showed the writes.
+        progress: The new value.
+    """
 
     term: int
     after_ns: int
@@ -358,11 +387,13 @@ class Rise(Struct, frozen=True, gc=False):
 class WriteHistory(Struct, frozen=True, gc=False):
     """What is known about the writes of the cluster so far.
 
-    highest:  the highest `MemberStatus.progress` of any member, with the status that showed it first
-    rises:    the last times at which it rose, oldest first
-    since_ns: since when a write would have been seen
-    led_ns:   the last time at which a leader is proved to have had a majority
-    slowed_ns, slow_ns: the first and the last time at which writes were slow lately; 0 if they were not
+    Attributes:
+        highest: The highest `MemberStatus.progress` of any member, with the status that showed it first.
+        rises: The last increases of `highest`, oldest first.
+        since_ns: Since when a write would have been seen.
+        led_ns: The last time at which a leader is proved to have had a majority.
+        slowed_ns: The first time at which writes were slow lately; 0 if they were not.
+        slow_ns: The last such time, or 0.
     """
 
     highest: Sourced[int] | None = None
@@ -374,11 +405,15 @@ class WriteHistory(Struct, frozen=True, gc=False):
 
 
 class DataLoss(Struct, frozen=True, gc=False):
-    """A member, or the whole cluster (`node` ""), reports less than it had on disk.
+    """A member, or the whole cluster, reports less than it had on disk.
 
-    detail:       what shows it, such as `the term fell from 7 to 1`
-    old_term, old_progress: what it must reach again to show that nothing is lost; None if that did not fall
-    is_confirmed: later reports show the same. A late message, or a process that is still starting, can look like it
+    Attributes:
+        node: The member; "" for the whole cluster.
+        detail: The evidence as a phrase, such as `the term fell from 7 to 1`.
+        old_term: The term that must be reached again to refute the loss; None if the term did not fall.
+        old_progress: The revision or index that must be reached again; None if only the term counts.
+        is_confirmed: Later reports show the same. A late message, or a process that is still starting, can look like a
+            loss.
     """
 
     node: str
@@ -389,7 +424,14 @@ class DataLoss(Struct, frozen=True, gc=False):
 
 
 class MemberChange(Struct, frozen=True, gc=False):
-    """A member was "added", "removed" or "restarted", or "dropped" from a list without the consent of a quorum."""
+    """A change of membership, or a restart.
+
+    Attributes:
+        kind: "added", "removed", "restarted", or "dropped" from a list without the consent of a quorum.
+        node: The member's name.
+        after_ns: The earliest time at which the change can have happened.
+        at_ns: When the monitor saw the change.
+    """
 
     kind: str
     node: str
@@ -418,26 +460,36 @@ class LastSeen(Struct, frozen=True, gc=False):
 
 
 class ClusterState(Struct, frozen=True, gc=False):
-    """The whole state of a cluster.
+    """The whole state of a cluster, as `fold` returns it. Times are nanoseconds since the Unix epoch.
 
-    now_ns:           when the last observation was made
-    observers:        by name, in the order in which they appeared
-    members:          by id, sorted; `nodes` and `health.members` have one entry for each
-    health:           the view, as of the last tick or the last change of a role. `assess` returns it
-    term:             the highest term that any member has reported; `health.term` is the one to show
-    leaderships, outages, gaps, blind_spans: oldest first, at most `MAX_SPANS` each; only the last ones can be open
-    off_spans:        when the user had turned topics off, oldest first; see `subscriptions.py`
-    role_spans:       the latest roles of each member, oldest first, also of those that were removed lately
-    changes:          what happened to members in the last minutes, oldest first
-    pending_events:   the last events that another report may complete
-    data_losses:      those of the last minutes
-    open_incidents:   the incidents that are not resolved yet
-    resolved_ns:      when the last closed incident of bad health was over. No later one begins before that
-    recent_findings:  the last finding of each rule about each member, for `Facts.recent`
-    last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
-    late_ns:          when a tick was last late; last_sleep: the last time without ticks. See `lateness.py`
-    logged_until_ns:  the time before this is known only from logs; None if the monitor did not begin with them
-    last_seen:        the facts of the run before this one that were not compared with a report yet
+    `leaderships`, `outages`, `gaps` and `blind_spans` are oldest first, and limited to `MAX_SPANS` each.
+
+    Attributes:
+        now_ns: When the last observation was made.
+        observers: The servers that the monitor reads, by name, in the order in which they appeared.
+        members: The member list by id, sorted. `nodes` and `health.members` have one entry per member.
+        nodes: The last known figures of each member, by id.
+        health: The view, as of the last tick or the last change of a role. `assess` also checks its age.
+        term: The highest term that any member has reported; `health.term` is the one to show.
+        writes: When writes were seen.
+        leaderships: The periods with a known leader.
+        outages: The periods in which writes were interrupted.
+        gaps: The periods in which messages of one server are missing.
+        off_spans: When the user had turned topics off, oldest first; see `subscriptions.py`.
+        blind_spans: The periods without a status from any server.
+        role_spans: The latest roles of each member by id, oldest first. Recently removed members are included.
+        changes: What happened to members in the last minutes, oldest first.
+        pending_events: The last events that another report may complete.
+        data_losses: The suspected and the confirmed losses of the last minutes.
+        open_incidents: The incidents that are not resolved yet.
+        resolved_ns: When the last closed incident of bad health was over. No later one begins before that.
+        recent_findings: The last finding of each rule about each member, for `Facts.recent`.
+        last_tick: None before the first tick. Ticks come once per second, so missing seconds mean that the monitor was
+            suspended.
+        logged_until_ns: The time before this is known only from logs; None if the monitor did not begin with them.
+        late_ns: When a tick was last late; 0 for never.
+        last_sleep: The last period without ticks, if any. See `lateness.py`.
+        last_seen: The facts of the run before this one that were not compared with a report yet.
     """
 
     now_ns: int = 0
@@ -477,7 +529,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def has_hindsight(self) -> bool:
-        """Whether it is known from logs: see `Capabilities`."""
+        """Whether the state comes from log files, not from live reports. See `Capabilities.has_hindsight`."""
         return any(observer.capabilities.has_hindsight for observer in self.observers.values())
 
     @property
@@ -524,7 +576,12 @@ class ClusterState(Struct, frozen=True, gc=False):
 
 
 def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
-    """Return the view of the cluster. If the state is too old at `now_ns`, everything is unknown."""
+    """Return `state.health`, or an unknown health if the state is too old.
+
+    Args:
+        state: The cluster's state.
+        now_ns: The current time since the Unix epoch, for `is_state_old`; None skips that check.
+    """
     if now_ns is None or not state.members or not is_state_old(state, now_ns):
         return state.health
     return ClusterHealth(detail=f"No data: the last status is {age_text(now_ns - state.now_ns)} old.")
@@ -536,11 +593,16 @@ def is_state_old(state: ClusterState, now_ns: int) -> bool:
 
 
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
-    """Return the observer of each node.
+    """Return the most current observer of each node.
 
-    If a node has several observers, the one with the latest role or report is used, preferably one that is not stale.
+    Of several observers of a node, the one with the latest role or report is used, preferably one that is not stale.
 
-    connected_only: leave out those that do not try to connect
+    Args:
+        observers: Usually `state.observers.values()`.
+        connected_only: Leave out the idle and the closed observers. An observer that is trying to connect is kept.
+
+    Returns:
+        The observers by node id. An observer that has reported without naming its node is listed under its own name.
     """
     found: dict[str, ObserverState] = {}
     for observer in observers:

@@ -63,7 +63,17 @@ ViewUpdate = tuple[ClusterState, list[Event]]
 def after_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> ViewUpdate:
-    """Apply that the report of an observer changed. `state` already has `after`."""
+    """Update the members, the term and the write history from a changed report, and the view if that is due.
+
+    Args:
+        state: The state, which already has `after`.
+        before: The observer before the observation.
+        after: The observer with the new report.
+        observation: What changed the report.
+
+    Returns:
+        The new state, and the events that follow from the change.
+    """
     old, new, members = before.report, after.report, state.members
     events: list[Event] = []
     if new.restart is not old.restart and new.restart is not None and new.node in members:
@@ -165,7 +175,16 @@ def end_hindsight(state: ClusterState) -> ClusterState:
 
 
 def update_view(state: ClusterState, observation: Observation, previous: Observation | None = None) -> ViewUpdate:
-    """Compute the view from the reports that are valid now. `previous` is the report that `observation` replaces."""
+    """Compute the cluster's health from the reports that are valid at `state.now_ns`.
+
+    Args:
+        state: The state with the latest reports.
+        observation: What caused the update. Only a tick opens and closes incidents.
+        previous: The report that `observation` replaces, if any, as evidence for a leader change.
+
+    Returns:
+        The new state, and the events about the leader, reachability and incidents.
+    """
     if (unknown := health_without_status(state)) is not None:
         return _without_status(state, unknown), []
     before, state = state, _with_blind_spans(state)

@@ -31,14 +31,18 @@ class DialogChoice:
 
 @dataclass(frozen=True)
 class ConnectChoice(DialogChoice):
-    """One kind of cluster, and the way to it.
+    """One kind of cluster in the Connect dialog, and how to reach it.
 
-    label, example, hint: before, in and below the field for the addresses
-    rows:                 the names of the rows of `ConnectForm` that follow it
-    more_title:           opens `more_rows`
-    has:                  whether an address is of this kind
-    qualify:              returns an address with the scheme that makes it one of this kind
-    is_ssh:               its addresses are machines to log in to
+    Attributes:
+        label: The label of the address field.
+        example: The placeholder in the address field.
+        hint: The help below the address field.
+        rows: The names of the rows of `ConnectForm` that follow the address field.
+        more_title: The title that expands `more_rows`.
+        more_rows: The names of the rows for advanced settings.
+        has: Returns whether an address is of this kind.
+        qualify: Returns an address with the scheme that makes it one of this kind.
+        is_ssh: Its addresses are machines to log in to.
     """
 
     label: str
@@ -52,7 +56,10 @@ class ConnectChoice(DialogChoice):
     is_ssh: bool = False
 
     def read(self, text: str) -> tuple[str, ...]:
-        """Return the addresses in a text, so that they are of this kind also when saved. They are not checked."""
+        """Split a text into addresses, with this kind's scheme added if needed.
+
+        The addresses are not validated. An empty text returns `("",)`.
+        """
         parts = _parts(text)
         with suppress(AddressError):
             if all(map(self.has, parse_addresses("\n".join(parts)))):
@@ -94,12 +101,12 @@ def choice_of(addresses: Sequence[Address]) -> ConnectChoice:
 
 
 def ssh_choice(otherwise: ConnectChoice) -> ConnectChoice:
-    """Return the choice for SSH, if a plugin has one."""
+    """Return the choice for SSH, or `otherwise` if no plugin has one."""
     return next((choice for choice in CHOICES if choice.is_ssh), otherwise)
 
 
 def guess_choice(text: str, chosen: ConnectChoice) -> ConnectChoice:
-    """Return the choice that a text shows; `chosen`, which is the user's, if it fits that as well."""
+    """Return the choice that the first address in `text` implies; the user's `chosen` if it is ambiguous or invalid."""
     first = next(iter(_parts(text)), "")
     if _SSH_COMMAND.match(text) or ("@" in first and "://" not in first):
         return ssh_choice(chosen)

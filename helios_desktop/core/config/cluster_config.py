@@ -32,28 +32,35 @@ class Past(Protocol):
 class ClusterConfig:
     """How to connect to one cluster.
 
-    name:                what the user sees: the name of the saved cluster, host:port of a URL, or that of the demo
-    environment:         its label (PROD, STAGE, DEV, DEMO), "" for none
-    colour:              of the label, `#rrggbb`, "" for the default
-    addresses:           one gateway per node; empty only for a recording
-    follows_members:     open one session per member with `?node=`, also for members that are added later. Only the
-                         simulated gateway supports that
-    first_members:       the members to start with if `follows_members`
-    opaque_token_life_s: the assumed lifetime of tokens that do not contain one
-    login_path:          tried first; "" for the usual order
-    last_username:       offered when the user signs in, if `credentials` have none
-    saved_id:            the ID of the saved cluster, "" for none
-    earlier_places:      where its history has seen the cluster, each like `Address.place`
-    metrics_port:        where the members have their metrics, 0 to try the usual ports
-    jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
-    ask:                 asks the user for what SSH needs; None if there is no user
-    past:                what a monitor begins with
-    remarks:             sentences for the user about that past, or about the history that is continued
-    is_unattended:       no user sees the start, so a monitor also retries a login that has never worked
-    read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
-    keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
-    slowdown:            etcd members are polled this many times less often than usual
-    throttle:            slows them further; shared by the clusters of a recorder. None for a fixed pace
+    Attributes:
+        name: What the user sees: the name of the saved cluster or the demo, or `host:port`.
+        addresses: The gateways or members to connect to; empty only for a recording.
+        credentials: The login or token for all addresses.
+        environment: The cluster's label (PROD, STAGE, DEV, DEMO); "" for none.
+        colour: The label's colour as `#rrggbb`; "" for the default.
+        topics: What to subscribe to.
+        tls: The certificates and verification settings.
+        allows_plain_text: Whether secrets can be sent unencrypted to another machine.
+        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
+        follows_members: Open one session per member with `?node=`, also for members that are added later. Only the
+            simulated gateway supports that.
+        first_members: The members to start with if `follows_members`.
+        login_path: A URL path to try before the known login paths; "" for none.
+        last_username: Offered when the user signs in, if `credentials` have none.
+        saved_id: The ID of the saved cluster, "" for none.
+        earlier_places: Where its history has seen the cluster, each like `Address.place`.
+        metrics_port: Where the members have their metrics, 0 to try the usual ports.
+        jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
+        ask: Asks the user for what SSH needs; None if there is no user.
+        past: Observations from the demo or from logs, which a monitor applies before it connects; or None.
+        remarks: Sentences for the user about that past, or about the history that is continued.
+        is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
+        read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
+            none. The field is None if the credentials cannot change.
+        keeps_recent_only: A monitor keeps in memory only the last minutes, because no window shows it.
+        slowdown: The factor on the usual polling period of etcd members.
+        throttle: Slows polling further under overload, and is shared by the clusters of a recorder. None for a fixed
+            pace.
     """
 
     name: str
@@ -106,7 +113,7 @@ class ClusterConfig:
 
     @property
     def skips_verify(self) -> bool:
-        """Return whether TLS is used with any certificate. Each front end must show a warning then."""
+        """Return whether TLS is used without verifying certificates. Each front end must show a warning then."""
         return self.tls.skips_verify and any(address.is_encrypted for address in self.addresses)
 
     @property
@@ -147,10 +154,12 @@ def check_tls_files(addresses: Iterable[Address], tls: Tls) -> None:
 
 
 def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> RetentionLimits:
-    """Return the retention limits.
+    """Convert the recording settings to the limits of a journal.
 
-    is_valid: False if the settings file has an error. Then a setting may be missing and have its default, so nothing
-              is deleted for its age or size, but the minimum free disk space still holds
+    Args:
+        settings: The section [recording]. Its sizes count as GiB.
+        is_valid: False if the settings file has an error. Then a setting may be missing and have its default, so
+            nothing is deleted for its age or size, but the minimum free disk space still holds.
     """
     limits = RetentionLimits(
         settings.keep_days * DAY_S, round(settings.largest_gb * GIB), round(settings.free_gb * GIB)

@@ -41,10 +41,22 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class SourceOptions:
-    """A cluster, and how to sign in.
+    """The command line's choice of a cluster and a login, for `resolve_cluster`. "", 0 and None mean "not given".
 
-    is_demo: the simulated cluster of this program; `name` is empty then
-    name:    the name of a saved cluster, or addresses; "" if none is given
+    Attributes:
+        is_demo: Use the simulated cluster of this program; `name` is empty then.
+        name: The name of a saved cluster, addresses, or a source such as `etcd` to find on this machine.
+        username: The user to log in as.
+        password_file: A file with the password on its first line.
+        token_file: A file with the token on its first line.
+        ca_file: The certificates to trust (PEM).
+        cert_file: The client certificate (PEM).
+        key_file: The client's private key (PEM).
+        tls_server_name: The host name in the server's certificate, if it differs from the address.
+        allows_plain_text: Allow sending secrets unencrypted to another machine.
+        insecure_skip_tls_verify: Accept any server certificate.
+        metrics_port: The port of etcd's metrics.
+        jump_host: The value for `ssh -J`.
     """
 
     is_demo: bool = False
@@ -88,13 +100,24 @@ async def resolve_cluster(
     prompt: Ask | None,
     is_unattended: bool = False,
 ) -> ClusterConfig:
-    """Return the addresses and credentials of `source`, which is not the demo.
+    """Return the configuration of the cluster that the options name, with credentials and TLS settings.
 
     Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
-    there is none, `prompt` asks for the password; it is None without a user. That comes last, when nothing else can
-    fail. It also gets the questions of SSH later. Without a username, no secret is needed.
-    With `is_unattended`, a file that cannot be used yet is only logged, since it is read again later.
-    Raises `ResolveError`.
+    there is none, `prompt` asks for the password. That comes last, when nothing else can fail. Without a username, no
+    secret is needed.
+
+    Args:
+        source: The options, which override the values of a saved cluster. It must not be the demo.
+        saved_clusters: Where `source.name` is looked up first.
+        secrets: The passwords and tokens of the saved clusters.
+        environment: The environment variables, such as HELIOS_PASSWORD and HELIOS_TOKEN.
+        prompt: Asks for the password, and later the questions of SSH; None if there is no user.
+        is_unattended: Only log a certificate or secret file that cannot be used yet, since it is read again later.
+
+    Raises:
+        MissingLoginError: A password has no username, or a username has neither a secret nor a `prompt`.
+        InvalidSourceError: The name, an address or a combination of options is wrong, or the user declined the prompt.
+        ResolveError: A file cannot be used. This is the base class of the other two.
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:

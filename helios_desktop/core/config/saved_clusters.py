@@ -55,22 +55,7 @@ TokenLife = Annotated[float, Meta(gt=0, le=31_536_000)]
 
 
 class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table of the file.
-
-    addresses:   of the gateways, as the user typed them, one per node; at least one
-    environment: the label in the window (PROD, STAGE, DEV), "" for none
-    colour:      of that label
-    ca_file:     certificates to trust instead of the system's, "" for the system's
-    cert_file:   the client certificate, "" for none; key_file: its private key
-    tls_server_name: the name in the gateways' certificates, "" for the host of each address
-    insecure_skip_tls_verify: whether any certificate is accepted
-    metrics_port: where the members of etcd have their metrics, 0 to try the usual ports
-    jump_host:   for SSH, as for `ssh -J`; "" to leave that to its configuration
-    allows_plain_text: whether secrets can be sent over http to another machine
-    topics:      what to subscribe to
-    opaque_token_life_s: the lifetime of tokens that do not contain it
-    login_path:  the path of the last successful login, which is tried first. The program writes it
-    """
+    """A table of the file. `SavedCluster` describes the fields."""
 
     name: str
     addresses: tuple[str, ...]
@@ -91,7 +76,27 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
 
 class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fields=False):
-    """A saved cluster. Its `id` never changes, even if the name does, and its secrets are saved under it."""
+    """A cluster in `profiles.toml`. It contains no secret.
+
+    Attributes:
+        id: The key of the cluster's table and secrets. It never changes, even if the name does.
+        name: What the user sees.
+        addresses: The servers, as the user typed them; at least one.
+        username: The user to log in as; "" for none.
+        environment: The label in the window (PROD, STAGE, DEV); "" for none.
+        colour: The label's colour as `#rrggbb`; "" for the default.
+        ca_file: The certificates to trust; "" for the system's.
+        cert_file: The client certificate; "" for none.
+        key_file: The client's private key; "" if it is in `cert_file`.
+        tls_server_name: The name in the servers' certificates; "" for the host of each address.
+        insecure_skip_tls_verify: Whether any certificate is accepted.
+        metrics_port: The port of etcd's metrics; 0 to try the usual ports.
+        jump_host: The value for `ssh -J`; "" to use ssh's configuration.
+        allows_plain_text: Whether secrets can be sent over http to another machine.
+        topics: What to subscribe to.
+        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
+        login_path: The URL path of the last successful login, which is tried first. The program writes it.
+    """
 
     id: str
 
@@ -119,6 +124,9 @@ class SavedClusters:
     """The saved clusters in one folder. Each call reads the file again, since people can edit it at any time.
 
     Each call raises `SavedClusterError` if the file has a mistake or cannot be written. The file is unchanged then.
+
+    Args:
+        folder: The folder of `profiles.toml`; None for the user's configuration folder.
     """
 
     def __init__(self, folder: Path | None = None) -> None:
@@ -153,7 +161,7 @@ class SavedClusters:
             self._save(saved_cluster)
 
     def remove(self, saved_id: str) -> FileEdit:
-        """Remove a saved cluster with the comment above it. `restore` reverts that."""
+        """Remove a saved cluster and the comment above it, but not its secrets. Return the edit for `restore`."""
         with file_lock(self.path, self._write_error):
             self.list()  # raises an error if the file is invalid
             return self._edit(lambda text: without_table(text, _SECTION, saved_id))

@@ -49,7 +49,7 @@ class Keyring(Protocol):
         """Return the secret, or None."""
 
     def set_password(self, service: str, username: str, password: str) -> None:
-        """Save the secret."""
+        """Save `password` as the entry `username` of the application `service`."""
 
     def delete_password(self, service: str, username: str) -> None:
         """Delete the secret. Raises an error if there is none."""
@@ -103,8 +103,12 @@ class Secrets:
 
     Calls wait for each other. Call `prepare` before `where`; the other methods do so themselves.
 
-    warn:      shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log
-    on_answer: is called if the keyring responds after `WAITING` was shown
+    Args:
+        find: Returns the keyring, or None to keep secrets only in memory. It is called in a thread.
+
+    Attributes:
+        warn: Shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log.
+        on_answer: Is called if the keyring responds after `WAITING` was shown.
     """
 
     def __init__(self, find: Callable[[], Keyring | None] = find_keyring) -> None:
@@ -148,7 +152,13 @@ class Secrets:
             return await self._call(lambda: keyring.get_password(SERVICE, name), None)
 
     async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:
-        """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which."""
+        """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which.
+
+        Args:
+            saved_id: The cluster's `SavedCluster.id`.
+            kind: Which of the cluster's secrets to replace.
+            secret: The password or token.
+        """
         async with self._lock:
             keyring = await self._prepare()
             name = _name(saved_id, kind)

@@ -26,7 +26,15 @@ class Mistake(Struct, frozen=True, order=True):
 
 
 def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
-    """Return the settings and the mistakes in a text. A wrong value is ignored. Never raises."""
+    """Parse a settings file. Invalid content raises no exception.
+
+    Args:
+        text: The TOML text.
+        root: The struct of the whole file, with one field per section.
+
+    Returns:
+        The settings, with the default in place of each wrong value, and the mistakes.
+    """
     data, mistakes = _parse_valid_lines(text)
     try:
         return msgspec.convert(data, root), tuple(mistakes)
@@ -44,7 +52,13 @@ def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
 
 
 def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
-    """Return whether the file can have this value, as TOML, at this path."""
+    """Return whether a settings file can have this value.
+
+    Args:
+        path: The section and the key, such as ("window", "theme").
+        value: The value as parsed from TOML, or from `Setting.as_toml`.
+        root: The struct of the whole file.
+    """
     for name in reversed(path):
         value = {name: value}
     try:

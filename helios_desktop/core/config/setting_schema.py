@@ -31,16 +31,19 @@ def setting_info(
     is_reloadable: bool = False,
     is_computed: bool = False,
 ) -> Meta:
-    """Describe a setting, or a section of settings.
+    """Return the metadata that describes a setting or a section, for use in `Annotated`.
 
-    about:     one or two sentences of help
-    unit:      shown after a number
-    example:   a value as it is written in the file, for a text with a pattern or the default None; a line, for a table
-    choices:   the names of the values of a Literal in the dialog
-    is_secret: the dialog hides the text
-    is_path:   in the gateway's file, a relative path starts at the folder of that file
-    is_reloadable: the gateway applies a change on SIGHUP; all others need a restart
-    is_computed: the default depends on the system, so the docs leave it out
+    Args:
+        title: The label in the dialog and in the example file.
+        about: One or two sentences of help.
+        unit: Shown after a number.
+        example: A value in TOML syntax, for a string with a pattern or a setting whose default is None. For a table, a
+            whole line.
+        choices: The label in the dialog for each value of a Literal, in display order.
+        is_secret: The dialog hides the text.
+        is_path: In the gateway's file, a relative path starts at the folder of that file.
+        is_reloadable: The gateway applies a change on SIGHUP; all others need a restart.
+        is_computed: The default depends on the system, so the docs leave it out.
     """
     extra = {
         "unit": unit,
@@ -55,7 +58,13 @@ def setting_info(
 
 
 class Setting(Struct, frozen=True):
-    """A setting. `path` is its place in the file, for example ("window", "theme")."""
+    """The declaration of one setting. The fields from `title` on are the arguments of `setting_info`.
+
+    Attributes:
+        path: The section and the key in the file, such as ("window", "theme").
+        type: The type of the value, with its limits.
+        default: The value if the file has none.
+    """
 
     path: tuple[str, ...]
     type: inspect.Type
@@ -71,7 +80,7 @@ class Setting(Struct, frozen=True):
     is_computed: bool = False
 
     def of(self, settings: object) -> Any:
-        """Return the value of this setting."""
+        """Return this setting's value in `settings`, which is the struct of the whole file."""
         for name in self.path:
             settings = getattr(settings, name)
         return settings
@@ -180,7 +189,7 @@ def _fields(of: inspect.Type) -> Sequence[inspect.Field]:
 
 
 def initial_value(of: inspect.Type) -> Any:
-    """Return the initial value of a new name in a table."""
+    """Return the value for a new entry of a table whose values have the type `of`."""
     match of:
         case inspect.FrozenSetType():
             return frozenset[str]()
@@ -195,7 +204,10 @@ def initial_value(of: inspect.Type) -> Any:
 
 
 def split_annotated(of: inspect.Type) -> tuple[inspect.Type, str, str, Mapping[str, Any]]:
-    """Split an annotated type into the plain type, and its title, help and other details."""
+    """Return the plain type, the title, the help, and the other arguments of `setting_info` by name.
+
+    The last three are empty if the type has no annotation.
+    """
     if not isinstance(of, inspect.Metadata):
         return of, "", "", {}
     schema = of.extra_json_schema or {}

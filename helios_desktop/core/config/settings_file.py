@@ -29,7 +29,11 @@ class SettingsError(Exception):
 
 
 class SettingsFile:
-    """The settings file in one folder. If a call raises, the file is unchanged."""
+    """The settings file in one folder. If a call raises, the file is unchanged.
+
+    Args:
+        folder: The folder of `settings.toml`; None for the user's configuration folder.
+    """
 
     def __init__(self, folder: Path | None = None) -> None:
         self.path = config_path(FILE, folder)
@@ -43,9 +47,17 @@ class SettingsFile:
         return read_settings(text, Settings)
 
     def put(self, path: tuple[str, ...], value: object) -> None:
-        """Write the value of a setting. The default value removes its line. Raises `SettingsError`.
+        """Write the value of a setting. The default value removes its line.
 
         If there is no file yet, it is created with an explanation of every setting.
+
+        Args:
+            path: The section and the key, such as ("window", "theme").
+            value: The new value, with the type of its field in `Settings`.
+
+        Raises:
+            SettingsError: The value is invalid, or the file cannot be read or changed.
+            KeyError: There is no setting at `path`.
         """
         setting = settings_of(Settings)[path]
         if not is_valid(path, setting.as_toml(value), Settings):
@@ -75,7 +87,16 @@ class SettingsFile:
 
 
 def with_setting(text: str, setting: Setting, value: object) -> str:
-    """Return the text with a changed setting. The default value removes its line. Raises `EditError`."""
+    """Return the text of a settings file with one setting changed.
+
+    Args:
+        text: The file's TOML text.
+        setting: The setting to change.
+        value: The new value. The default removes the setting's line, and a mapping replaces its whole table.
+
+    Raises:
+        EditError: The text is not valid TOML, or its formatting cannot be edited.
+    """
     if isinstance(value, Mapping):
         return with_entry(text, setting.path, setting.as_toml(value))
     toml = None if value == setting.default else setting.as_toml(value)

@@ -23,8 +23,14 @@ _SYNTAX_ERROR: Final = re.compile(r"(?P<reason>.*) \(at (line (?P<line>\d+), col
 class FileError(Exception):
     """The file cannot be read. The message is a sentence with the path and what to do next.
 
-    line: the first wrong line, counted from 1; 1 if the whole file cannot be read
-    reason: the message without the path and the line
+    Args:
+        path: The file.
+        reason: What is wrong, and what to do next.
+        line: The first wrong line; None if the whole file cannot be read.
+
+    Attributes:
+        line: The first wrong line, counted from 1; 1 if the whole file cannot be read.
+        reason: The message without the path and the line.
     """
 
     def __init__(self, path: Path, reason: str, line: int | None = None) -> None:
@@ -74,7 +80,10 @@ def read_config_text(path: Path, *, must_exist: bool = False) -> str:
 def file_lock(path: Path, make_error: Callable[[str], Exception]) -> Iterator[None]:
     """Let one program at a time read the file, change it and write it back.
 
-    An OSError, also of the body, is raised as `make_error(reason)`.
+    Args:
+        path: The file to protect. Its folder is created if needed.
+        make_error: Makes the exception to raise from the reason of any OSError, also one in the `with` block, or a wait
+            of more than `LOCK_TIMEOUT_S`.
     """
     from filelock import FileLock  # noqa: PLC0415 - rarely needed, and it would slow down the start
 
@@ -144,12 +153,30 @@ def unknown_key(key: str, known: Sequence[str]) -> str:
 
 
 def with_entry(text: str, path: Sequence[str], entry: Mapping[str, object]) -> str:
-    """Return the text with exactly these values in the table `path`, which is created if needed. Raises `EditError`."""
+    """Return a TOML text in which one table has exactly these values. Comments are kept.
+
+    Args:
+        text: The whole file.
+        path: The table, such as ("alerts", "clusters"). It is created if needed.
+        entry: The values by key. All other keys are removed.
+
+    Raises:
+        EditError: The text is not valid TOML, `path` is not a table, or the formatting cannot be edited.
+    """
     return _edited(text, path, {**dict.fromkeys(_table(_parsed(text), path)), **entry})
 
 
 def with_changes(text: str, path: Sequence[str], changes: Mapping[str, object]) -> str:
-    """Return the text with some keys of the table `path` set, or removed if their value is None. Raises `EditError`."""
+    """Return a TOML text with some keys of one table changed. Other keys and comments are kept.
+
+    Args:
+        text: The whole file.
+        path: The table, such as ("profiles", "prod"). It is created if needed.
+        changes: The new values by key. None removes a key.
+
+    Raises:
+        EditError: The text is not valid TOML, `path` is not a table, or the formatting cannot be edited.
+    """
     table = _table(_parsed(text), path)
     if all(value is None and key not in table for key, value in changes.items()):
         return text
@@ -157,7 +184,16 @@ def with_changes(text: str, path: Sequence[str], changes: Mapping[str, object]) 
 
 
 def without_table(text: str, section: str, name: str) -> str:
-    """Return the text without the table `[section.name]` and the comment lines above it. Raises `EditError`."""
+    """Return the text without the table `[section.name]` and the comment lines above it.
+
+    Args:
+        text: The whole file, which must have no other top-level table after `section`.
+        section: The parent table.
+        name: The table to remove. If it is missing, the text is returned unchanged.
+
+    Raises:
+        EditError: The text is not valid TOML, or an entry of `section` has no table header of its own.
+    """
     import tomlkit  # noqa: PLC0415 - rarely needed, and it would slow down the start
     from tomlkit.items import Comment, Table, Whitespace  # noqa: PLC0415 - see above
 

@@ -68,7 +68,13 @@ def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
 
 
 def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
-    """Return the cells of `CSV_COLUMNS` as a line. A `zone` of None is local time."""
+    """Return the cells of `CSV_COLUMNS` as a line that ends with CRLF.
+
+    Args:
+        row: The timeline row.
+        event: The row's event; None if it has none.
+        zone: The time zone; None for local time.
+    """
     at, about = moment(row.at_ns, zone), ", ".join(subjects_of(row, event))
     data, extra = (row_data(row), {}) if event is None else event_data(event)
     texts = map(_as_text, (about, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer))
@@ -79,7 +85,12 @@ def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
-    """Return the cells as a line for spreadsheets. An apostrophe keeps a text from being executed as a formula."""
+    """Return the cells as a line for spreadsheets, which ends with CRLF.
+
+    Args:
+        cells: The values. A text is cut to Excel's limit, and gets an apostrophe if it could run as a formula.
+        delimiter: A comma or a tab. No other delimiter is supported.
+    """
     line = io.StringIO(newline="")
     csv.writer(line, delimiter=delimiter).writerow(
         _safe_cell(cell, delimiter) if isinstance(cell, str) else cell for cell in cells

@@ -80,13 +80,13 @@ def is_derived(row: Row, event: Event | None) -> bool:
 
 
 def row_data(row: Row) -> dict[str, object] | None:
-    """Return `data` of a row without an event: its outage or its fault."""
+    """Return the JSON `data` of a row without an event: its outage or its fault; None if it has neither."""
     detail = row.outage or row.fault
     return None if detail is None else detail.record()
 
 
 def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
-    """Return `data` and `extra`, which is empty if the gateway sent nothing else."""
+    """Return the JSON values `data` (the documented keys) and `extra` (what else the gateway sent, or empty)."""
     data: Any = event.body.record()
     if event.body.__class__ is StateChange and event.node:
         data = {"node_id": event.node, **data}  # the message itself does not name the node

@@ -25,12 +25,14 @@ EVERYTHING: Final = EventFilter()
 
 @dataclass(frozen=True)
 class EventSource:
-    """A file, events in memory, or both.
+    """The input of an export: a file, events in memory, or both.
 
-    path:      the journal or recording; None if all events are in memory
-    live:      the events in memory, and the current state; None if the file has everything
-    cluster, addresses: name and gateways of the cluster; empty if the file has them
-    dropped:   number of older events that were dropped, if they were only in memory
+    Attributes:
+        path: The journal or recording; None if all events are in memory.
+        live: The events in memory, and the current state; None if the file has everything.
+        cluster: The name of the cluster; "" to use the name in the file.
+        addresses: The addresses of the gateways; empty to use those in the file.
+        dropped: The number of older events that were dropped, if they were only in memory.
     """
 
     path: Path | None
@@ -43,7 +45,12 @@ class EventSource:
     def open(self, query: Query) -> Iterator["SourceReader"]:
         """Open the source for one thread. What is recorded in the meantime is not read.
 
-        Raises `RecordingError` and `PatternError`, and so does the reader.
+        Yields:
+            A reader of the rows that `query` selects. Its methods raise the same errors.
+
+        Raises:
+            RecordingError: The file cannot be read.
+            PatternError: The regular expression of the query is invalid or too slow.
         """
         with ExitStack() as stack:
             reader = None
@@ -57,7 +64,14 @@ class EventSource:
 
 @dataclass(frozen=True)
 class SourceReader:
-    """Reads what a query selects from an open source. `reader` is None if the source has no file."""
+    """Reads what a query selects from an open source. `EventSource.open` creates it.
+
+    Attributes:
+        source: The source that was opened.
+        reader: The open file; None if the source has no file.
+        timeline: All rows of the source.
+        query: Selects what `rows` and `observations` yield.
+    """
 
     source: EventSource
     reader: JournalReader | None

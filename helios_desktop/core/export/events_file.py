@@ -36,9 +36,12 @@ from helios_desktop.core.timeline.row import Query
 class ExportRequest:
     """Options of an export.
 
-    exported_at_ns: the current time, for the metadata
-    zone:           time zone for CSV, Markdown and log; None for local time
-    is_complete:    False if the export ended before the requested time
+    Attributes:
+        format: The file format.
+        exported_at_ns: The current time in nanoseconds since the epoch, for the metadata.
+        query: Selects the rows. The default leaves out periodic messages and minor events.
+        zone: The time zone for CSV, Markdown and log; None for local time.
+        is_complete: False if the export ended before the requested time.
     """
 
     format: Format
@@ -52,8 +55,9 @@ class ExportRequest:
 class Exported:
     """The result of an export.
 
-    count:   number of rows or observations in the file
-    warning: sentences about what the file lacks, which the user must be shown; "" if it has no gaps
+    Attributes:
+        count: The number of lines below the header: rows, groups of rows in Markdown, or observations.
+        warning: Sentences about what the file lacks, which the user must be shown; "" if it has no gaps.
     """
 
     count: int
@@ -73,7 +77,16 @@ def _open_source(source: EventSource, query: Query) -> Iterator[SourceReader]:
 
 
 def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list[str]:
-    """Return at most `limit` lines of an export, without its header. Call it in a thread. Raises `ExportError`."""
+    """Return a preview of an export, without its header. Call it in a thread.
+
+    Args:
+        source: Where the rows come from.
+        request: The format and the selection.
+        limit: The maximum number of lines. Each line has its line ending.
+
+    Raises:
+        ExportError: The source cannot be read, or the regular expression is invalid or too slow.
+    """
     with _open_source(source, request.query) as reader:
         return list(islice(request.format.lines(reader, request.zone), limit))
 
@@ -100,8 +113,16 @@ def write_export(
 ) -> Exported:
     """Write the selected rows or observations to `path`. Call it in a thread.
 
-    `progress` is called many times per second with a value from 0 to 1, and so is `is_cancelled`. An existing file is
-    replaced, unless it is the source. Raises `ExportError`, or `ExportCancelled`; then nothing was written.
+    Args:
+        path: The target. An existing file is replaced; after an error, nothing was written.
+        source: Where the rows come from.
+        request: The format and the selection.
+        progress: Called many times per second with the share that is done, from 0 to 1.
+        is_cancelled: Polled as often. Return True to stop.
+
+    Raises:
+        ExportError: Reading, matching or writing failed, or `path` is the source.
+        ExportCancelled: The export was cancelled.
     """
     if source.path is not None:
         check_not_source(path, source.path)

@@ -61,6 +61,11 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
 
     `summary` and `duration` are added, and `node`, because most messages do not name theirs. A row that is not a
     received message has the same format, with `reported_by`, and with `derived` if inferred.
+
+    Args:
+        row: The timeline row.
+        event: The row's event; None if it has none.
+        zone: The zone of the time at the start of the line; None for local time.
     """
     record = row_record(row, event)
     message = _received_message(event) or {
@@ -96,9 +101,12 @@ def _frame_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
 class Format(StrEnum):
     """The format of an exported file. Its value is its name on the command line.
 
-    label:  its name in the window
-    suffix: the extension of the file name, with its dot
-    header: returns the lines above the rows; "" if it is not a table
+    Attributes:
+        label: The name in the window.
+        suffix: The extension of the file name, with its dot.
+        description: A phrase for the user about what the file contains.
+        lines: Yields the lines below the header, given an open source and a time zone.
+        header: Returns the text above the rows, given the metadata and a time zone; "" if the format is not a table.
     """
 
     label: str
@@ -156,6 +164,11 @@ FORMATS: Final = {file_format.value: file_format for file_format in Format}
 
 
 def format_of(name: str | PurePath, otherwise: Format) -> Format:
-    """Return the format that the suffix of a file name stands for. `otherwise` is also preferred if it has that one."""
+    """Return the format that the suffix of a file name stands for.
+
+    Args:
+        name: The file name. Case does not matter.
+        otherwise: The result for an unknown suffix. It also wins among formats that share a suffix (`.jsonl`).
+    """
     suffix = PurePath(name).suffix.lower()
     return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)

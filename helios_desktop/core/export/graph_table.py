@@ -12,9 +12,12 @@ from helios_desktop.core.model.formatting import TimeStyle, moment, plain_number
 
 
 def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str) -> str:
-    """Return a heading and a line per time. Of two samples of a column at the same time, it has the higher one.
+    """Return samples as a table with a heading and one line per time. A week takes seconds, so call it in a thread.
 
-    A week takes seconds, so call it in a thread.
+    Args:
+        columns: The samples by column heading. Of two samples at the same time, the higher one is written.
+        times: The time zone. The relative style gives local time.
+        separator: A comma or a tab.
     """
     times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
     table = np.full((len(columns), len(times_s)), np.nan)

@@ -31,7 +31,7 @@ _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
 
 
 def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
-    """Return the lines that name cluster, range, filter and gaps, and the head of the table. None is local time."""
+    """Return the lines about cluster, range, filter and gaps, and the table's head. A `zone` of None is local time."""
     span = " to ".join(date_time_text(at_ns, zone, with_zone=True) for at_ns in meta.span_ns or ())
     gaps = [f"{date_time_text(since_ns, zone)}, {reason}" for since_ns, reason in missing_periods(meta)]
     if len(gaps) > _MAX_GAPS:

@@ -32,16 +32,18 @@ _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
 class ExportMeta:
     """The metadata of an export, except for what is counted in its events. `read_meta` collects it.
 
-    cluster:        its name
-    sources:        addresses of the gateways, without secrets
-    query:          which rows were selected; None for all
-    gaps:           periods in which data from a gateway is missing
-    unrecorded:     periods in which nothing, or not everything, was recorded
-    notes:          bookmarks and notes
-    quality:        `merged_quality` since the recording began
-    dropped_events: number of older events that are no longer kept
-    is_complete:    False if the export ended before the requested time
-    span_ns:        the part of the selected time range that was recorded; None if there is none
+    Attributes:
+        cluster: The name of the cluster.
+        sources: The addresses of the gateways, without secrets.
+        exported_at_ns: The time of the export, in nanoseconds since the epoch.
+        query: Which rows were selected; None for all.
+        gaps: The periods in which data from a gateway is missing.
+        unrecorded: The periods in which nothing, or not everything, was recorded.
+        notes: The bookmarks and notes.
+        quality: The result of `merged_quality`, counted from the start of each run in the range.
+        dropped_events: The number of older events that are no longer kept.
+        is_complete: False if the export ended before the requested time.
+        span_ns: Start and end of the recorded part of the selected range; None if nothing of it was recorded.
     """
 
     cluster: str
@@ -58,9 +60,15 @@ class ExportMeta:
 
 
 def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = True) -> ExportMeta:
-    """Collect the metadata of an open source. Gaps and notes outside the selected time range are left out.
+    """Collect the metadata of an export. Call it in a thread, because it processes part of the recording.
 
-    Raises `sqlite3.Error`. Call it in a thread, because it processes part of the recording.
+    Args:
+        opened: The source. Gaps and notes outside the time range of its query are left out.
+        exported_at_ns: The current time, in nanoseconds since the epoch.
+        is_complete: False if the export ended before the requested time.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
     """
     source, event_filter, reader = opened.source, opened.query.filter, opened.reader
     present = [] if source.live is None else [source.live.state]
@@ -97,9 +105,13 @@ def _span_ns(opened: SourceReader) -> tuple[int, int] | None:
 def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
     """Return the last state of each session in the selected time range, without gaps from before the recording.
 
-    without_last: leave out the session that is still running. Computing a state can take seconds
+    Args:
+        reader: The journal or recording.
+        event_filter: Only its time range is used.
+        without_last: Leave out the file's last session, if it is still running. Computing a state can take seconds.
 
-    Raises `sqlite3.Error`.
+    Raises:
+        sqlite3.Error: The file cannot be read.
     """
     runs = reader.runs()
     end = reader.seq_at(LAST if event_filter.until_ns is None else event_filter.until_ns - 1)
@@ -147,7 +159,11 @@ def meta_record(
 ) -> dict[str, object]:
     """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
 
-    `has_events` is False if observations were counted instead of events.
+    Args:
+        meta: The result of `read_meta`.
+        counted: The counts and the time range of what is exported.
+        file_format: The value of the key `format`.
+        has_events: False if observations were counted instead of events.
     """
     total, parts = ("events", "by_type") if has_events else ("observations", "by_kind")
     return {
@@ -285,9 +301,14 @@ def _count_gaps(observer: ObserverState, state: ClusterState) -> int:
 
 
 def merged_quality(states: Sequence[ClusterState]) -> dict[str, Any]:
-    """Return `_quality_record` for several sessions of a recording, oldest first.
+    """Return the message counts of several sessions as a JSON object.
 
-    Counts are added up. Of other values the last known one is used.
+    Args:
+        states: The last state of each session, oldest first.
+
+    Returns:
+        The totals `malformed`, `lost` and `lost_estimated`, and under `gateways` the figures by gateway name. Counts
+        are added up; of other values, the last known one is used. None means unknown.
     """
     records: list[dict[str, Any]] = [_quality_record(state) for state in states]
     gateways: dict[str, Mapping[str, Any]] = {}

@@ -8,7 +8,12 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 
 
 class Job:
-    """Reports the progress. Each method raises `ExportCancelled` if the job was cancelled."""
+    """Reports the progress. Each method raises `ExportCancelled` if the job was cancelled.
+
+    Args:
+        progress: Called with the share that is done, from 0 to 1. The share never decreases.
+        is_cancelled: Polled after each report. Return True to stop.
+    """
 
     def __init__(self, progress: Progress, is_cancelled: IsCancelled) -> None:
         self._progress = progress

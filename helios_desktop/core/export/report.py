@@ -94,13 +94,25 @@ def write_report(
     event_filter: EventFilter | None = None,
     about: tuple[str, int] | None = None,
 ) -> None:
-    """Write the report of what `source` recorded in [since_ns, until_ns) to `path`. Call it in a thread.
+    """Write the HTML report of a recording. Call it in a thread.
 
-    A `zone` of None is local time. `event_filter` selects the events that are listed with their evidence. `progress` is
-    called with values from 0 to 1. An existing file is replaced. Raises `ExportError`, `ExportCancelled`,
-    `RecordingError` or `PatternError`; then nothing was written.
+    Args:
+        path: The target. An existing file is replaced; after an error, nothing was written.
+        source: The journal or recording.
+        zone: The time zone; None for local time.
+        progress: Called with the share that is done, from 0 to 1.
+        is_cancelled: Polled regularly. Return True to stop.
+        since_ns: The start of the range, in nanoseconds since the epoch; None for the start of the recording.
+        until_ns: The end of the range, which is excluded; None for the end of the recording.
+        event_filter: Selects the events that are listed with their evidence. Its own time range is ignored.
+        about: The `Incident.key` of the one incident to describe, while the others are only listed. With None, the most
+            important incidents are described.
 
-    about: the key of the incident that the report is about. Others in the range are then only listed
+    Raises:
+        ExportError: `path` cannot be written, or is the source.
+        ExportCancelled: The report was cancelled.
+        RecordingError: `source` cannot be read.
+        PatternError: The regular expression of the filter is invalid or too slow.
     """
     check_not_source(path, source)
     job = Job(progress, is_cancelled)
@@ -338,7 +350,12 @@ def visible(text: object) -> object:
 
 
 def render(context: Mapping[str, object], clock: Clock) -> Iterator[str]:
-    """Yield the HTML in parts. All text is escaped, and invisible characters are written out."""
+    """Yield the HTML in parts. All text is escaped, and invisible characters are written out.
+
+    Args:
+        context: The variables of `TEMPLATE` by name. A missing variable is an error.
+        clock: Formats the times.
+    """
     stream = _template().stream(context, clock=clock)
     stream.enable_buffering(_PARTS_PER_WRITE)
     yield from stream

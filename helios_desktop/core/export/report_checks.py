@@ -37,7 +37,19 @@ _CLIENTS: Final = "The clients, and the network between them and the cluster, we
 
 
 class Measured(NamedTuple):
-    """The worst value of a graph, as texts. `word` is "peak" or "lowest"; `limit` is "" without a fixed one."""
+    """The worst value of a graph, formatted for the report.
+
+    Attributes:
+        title: The title of the graph.
+        worst: The worst value, with its unit.
+        word: "peak" or "lowest".
+        usual: The median, with its unit.
+        limit: The warning threshold; "" if there is no fixed threshold.
+        member: The members that had the worst value, or "all".
+        samples: The number of samples in all lines.
+        is_high: Whether the worst value is above the threshold.
+        explanation: What the graph measures.
+    """
 
     title: str
     worst: str
@@ -54,9 +66,11 @@ class Measured(NamedTuple):
 class Checked:
     """The evidence that a time range had no incident.
 
-    findings:  topics, each with its sentences
-    unchecked: sentences about what could not be checked
-    lines:     the same in short, for a terminal. The first continues the words “no incidents”
+    Attributes:
+        findings: (topic, sentences) pairs, with topics such as "Leader" and "Writes".
+        measured: The worst value of each graph, first the graphs that have a limit.
+        unchecked: Sentences about what could not be checked.
+        lines: The same in short, for a terminal. The first line continues the words “no incidents”.
     """
 
     findings: Sequence[tuple[str, str]]
@@ -72,7 +86,12 @@ def checked_curves(span: Range, source: str) -> list[Curves]:
 
 
 def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked | None:
-    """Return what was checked; None if there was an incident, or no member is known. Fill `curves` first."""
+    """Return what was checked; None if there was an incident, or no member is known.
+
+    Args:
+        summary: The time range.
+        curves: The result of `checked_curves`, after `RecordedRange.fill`.
+    """
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None
     measured = {graph.keys[0]: found for graph in curves if (found := _worst(graph, summary.end))}

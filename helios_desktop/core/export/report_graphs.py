@@ -55,12 +55,12 @@ Range = tuple[int, int]
 
 
 def percent(at_ns: int, span: Range) -> float:
-    """Return the horizontal position of a time, from 0 to 100."""
+    """Return the position of a time within `span` (start and end in nanoseconds), limited to 0 to 100."""
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
 
 class Tick(NamedTuple):
-    """A label of the time axis."""
+    """A label of the time axis, at `x` percent of the width."""
 
     x: float
     text: str
@@ -79,7 +79,16 @@ def axis_ticks(span: Range, clock: Clock) -> list[Tick]:
 
 @dataclass(slots=True)
 class Bar:
-    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost", "affected", "stop" or "hatch"."""
+    """A part of a lane, or a shade of the graphs.
+
+    Attributes:
+        kind: A role, "lost", "affected", "stop" or "hatch".
+        x: The left edge, in percent of the chart's width.
+        width: The width, in percent.
+        text: The visible label, or "".
+        title: The tooltip.
+        since_ns: The start, in nanoseconds since the epoch.
+    """
 
     kind: str
     x: float
@@ -108,7 +117,16 @@ def _lane(parts: Iterable[Part], span: Range, clock: Clock) -> list[Bar]:
 
 
 def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str) -> None:
-    """Add a part of a lane, or extend the last one if it looks the same."""
+    """Append a bar to a lane, or extend the last bar if it is adjacent and looks the same.
+
+    Args:
+        bars: The lane, which is changed in place.
+        kind: As in `Bar`.
+        times: Start and end of the bar, in nanoseconds since the epoch.
+        span: Start and end of the chart.
+        clock: Formats the times in the tooltip.
+        name: The beginning of the tooltip, and the label for the kinds that have one.
+    """
     x, end = percent(times[0], span), percent(times[1], span)
     since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
@@ -129,7 +147,14 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock,
 class Curve:
     """A line with its minimum and maximum per column, so that it shows every peak.
 
-    first: the first sample of each column. Unlike the extremes, these show what is usual
+    Args:
+        span: Start and end of the time range in nanoseconds since the epoch. It is divided into `COLUMNS` columns.
+
+    Attributes:
+        samples: How many samples within the range were added.
+        low: The minimum of each column; infinity for an empty column.
+        high: The maximum of each column; minus infinity for an empty column.
+        first: The first sample of each column. Unlike the extremes, these show what is usual.
     """
 
     def __init__(self, span: Range) -> None:
@@ -146,7 +171,13 @@ class Curve:
         return list(map(int, np.flatnonzero(np.isfinite(self.low))))
 
     def add(self, times_s: Array, values: Array, breaks_s: Array) -> None:
-        """Add samples, oldest first. A new line begins at each time in `breaks_s`, and after a long gap."""
+        """Add samples that follow those added before. Samples outside of the time range are ignored.
+
+        Args:
+            times_s: The times in seconds since the epoch, ascending.
+            values: One value per time.
+            breaks_s: The times of the samples that begin a new line. A long gap also begins a new line.
+        """
         since_s, until_s = self._span[0] / NS, self._span[1] / NS
         is_within = (times_s >= since_s) & (times_s < until_s)
         times_s, values = times_s[is_within], values[is_within]
@@ -186,7 +217,12 @@ Lines = list[tuple[GraphLine, Curve]]
 
 
 class Curves:
-    """The lines of the graphs with these keys, within a time range."""
+    """Collects the lines of some graphs within a time range.
+
+    Args:
+        span: Start and end of the range, in nanoseconds since the epoch.
+        keys: The `GraphDefinition.key` of each graph, in display order.
+    """
 
     def __init__(self, span: Range, keys: Sequence[str]) -> None:
         self.span, self.keys = span, keys
@@ -224,7 +260,14 @@ def y_on(axis: AxisRange, value: float) -> float:
 
 @dataclass(slots=True)
 class DrawnLine:
-    """A line, and its name at the height `y`. `colour` is None unless it is that of a member."""
+    """A line of a graph in the report.
+
+    Attributes:
+        name: The label; "" if an earlier line has the same name.
+        path: The SVG path.
+        y: The position of the label, from 0 at the top to `GRAPH_HEIGHT`.
+        colour: The member's colour, or grey for a minimum or maximum; None for other lines.
+    """
 
     name: str
     path: str
@@ -233,11 +276,17 @@ class DrawnLine:
 
 
 class ReportGraph(NamedTuple):
-    """One graph.
+    """One graph, ready for the template. Positions go from 0 at the top to `GRAPH_HEIGHT`.
 
-    extreme, word, usual: the texts beside it, such as `1.8 s`, `peak` and `usually 4.6 ms`
-    ticks:     the positions and labels of the axis
-    threshold: the position and label of the value above which lines are a warning; None unless one gets there
+    Attributes:
+        title: The name of the graph.
+        extreme: The value beside the graph, such as `1.8 s`.
+        word: "peak", "lowest" or "".
+        usual: The detail of that value, such as `usually 4.6 ms`.
+        lines: The lines with their labels.
+        ticks: Position and label of each tick of the value axis.
+        threshold: Position and label of the warning threshold; None unless a line exceeds it.
+        is_log: Whether the scale is logarithmic.
     """
 
     title: str
@@ -258,9 +307,15 @@ def graph(
     during: Range | None,
     affected: tuple[str, ...] = (),
 ) -> ReportGraph:
-    """Draw a graph of the time range `span`.
+    """Lay out one graph of the report.
 
-    during, affected: the time and the members of an incident, which the reading is about
+    Args:
+        shown: The definition of the graph.
+        found: Its lines, as `Curves.graphs` yields them.
+        span: Start and end of the time axis, in nanoseconds since the epoch.
+        colours: The colours by member name.
+        during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
+        affected: The members of that incident, whose lines are preferred for the extreme.
     """
     names = list(dict.fromkeys(line.name for line, _ in found))[:_MAX_LINES]  # a member can have several series
     found = [(line, curve) for line, curve in found if line.name in names]
@@ -310,7 +365,16 @@ def spread(positions: Sequence[float], gap: float) -> list[float]:
 
 
 class Chart(NamedTuple):
-    """Lanes and graphs. `marks` has the position of each moment, and that of its number."""
+    """Lanes and graphs on one time axis.
+
+    Attributes:
+        lanes: The name and the bars of each lane.
+        more_lanes: The number of members left out beyond `MAX_LANES`.
+        graphs: The graphs that have data.
+        shades: The outages and the times without data.
+        ticks: The labels of the time axis.
+        marks: For each numbered moment, its position and the position of its number, in percent.
+    """
 
     lanes: Sequence[tuple[str, Sequence[Bar]]]
     more_lanes: int
@@ -321,7 +385,14 @@ class Chart(NamedTuple):
 
 
 def chart(summary: RangeSummary, curves: Curves, clock: Clock, description: IncidentDescription | None) -> Chart:
-    """Draw the range of `curves`, with the marks of an incident if it is about one."""
+    """Lay out the lanes and graphs of a time range.
+
+    Args:
+        summary: Supplies the roles, outages and gaps.
+        curves: The filled curves, whose `span` is the range of the chart.
+        clock: Formats the times.
+        description: The incident whose moments and faults are marked; None for an overview.
+    """
     span = curves.span
     periods = list(_periods(summary))
     members = member_lanes(periods, leader_lane(periods, span[0]), span[0])

@@ -37,7 +37,14 @@ _SAMPLES_SHARE: Final = 0.7
 
 @dataclasses.dataclass(frozen=True)
 class RecordedRange:
-    """The recorded part of a time range."""
+    """The recorded part of a time range, as `read_range` yields it.
+
+    Attributes:
+        reader: The file, which is open only within the `with` block.
+        manifest: The description of the whole file.
+        span: Start and excluded end, in nanoseconds since the epoch. It is never empty, even if nothing was recorded.
+        summary: The sessions, gaps and incidents in the range.
+    """
 
     reader: JournalReader
     manifest: Manifest
@@ -56,7 +63,18 @@ class RecordedRange:
 
 @contextmanager
 def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Job) -> Iterator[RecordedRange]:
-    """Yield what `source` recorded in [since_ns, until_ns). Raises `RecordingError` and `ExportCancelled`."""
+    """Open a file for the length of a `with` block, and summarise a time range.
+
+    Args:
+        source: The journal or recording.
+        since_ns: The start, in nanoseconds since the epoch; None for the start of the recording.
+        until_ns: The end, which is excluded; None for the end of the recording.
+        job: Receives the progress, and can cancel the reading.
+
+    Raises:
+        RecordingError: The file cannot be read.
+        ExportCancelled: The job was cancelled.
+    """
     with opened(source) as reader, reader.snapshot():
         manifest = find_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)

@@ -29,10 +29,16 @@ _DATA_TITLES: Final = {
 
 @dataclass(frozen=True)
 class RecordedPart:
-    """An unbroken part of a recording, with the states at its ends, and the events of its incidents.
+    """An unbroken part of a recording, also called a session.
 
-    roles:  the roles of each node, oldest first
-    is_cut: there are more events, which are left out
+    Attributes:
+        since_ns: The start, in nanoseconds since the epoch.
+        until_ns: The end.
+        begin: The state at the start.
+        end: The state at the end.
+        events: The events about incidents, without their raw messages.
+        roles: The roles by node, oldest first.
+        is_cut: Whether reading stopped at the limit of events, so that later events may be missing.
     """
 
     since_ns: int
@@ -45,7 +51,7 @@ class RecordedPart:
 
 
 class ReportedIncident(NamedTuple):
-    """An incident as it was known in the end."""
+    """An incident in its last known form (`row`), and the last part of the recording that has it (`session`)."""
 
     row: IncidentRow
     session: RecordedPart
@@ -69,7 +75,13 @@ class ReportedIncident(NamedTuple):
 
 @dataclass(frozen=True)
 class RangeSummary:
-    """The incidents of a time range, oldest first."""
+    """What was recorded in a time range.
+
+    Attributes:
+        sessions: The unbroken parts of the recording, oldest first.
+        missing: The periods that were not recorded.
+        incidents: The incidents, oldest first.
+    """
 
     sessions: Sequence[RecordedPart]
     missing: Sequence[MissingSpan]
@@ -98,7 +110,7 @@ class RangeSummary:
 
 
 def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
-    """Group the events of a range by incident."""
+    """Group the events of `sessions` (oldest first) by incident. `missing` is passed on, and no file is read."""
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:
         later = final_rows(session.end)
@@ -127,7 +139,7 @@ def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Seve
 
 
 def headline(summary: RangeSummary) -> tuple[str, str]:
-    """Return what happened to writes, and sentences about why."""
+    """Return the report's title, such as `Writes continued`, and the sentences below the title."""
     if not any(session.end.members for session in summary.sessions):
         return "No data", f"No {summary.end.server} reported a status in this range."
     if not summary.incidents:

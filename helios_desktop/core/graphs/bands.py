@@ -18,9 +18,13 @@ _CLEAR_PX: Final = 24
 
 
 class Band(NamedTuple):
-    """A hatched time: writes may have been stopped, or without an `outage`, no server was heard.
+    """A hatched time range in which writes may have been stopped, or there is no data.
 
-    proved_ns: the part in which writes certainly were stopped. Only that is red
+    Attributes:
+        since_ns: The start, in nanoseconds since the epoch.
+        until_ns: The end.
+        outage: The outage; None for a time without data.
+        proved_ns: Start and end of the part in which writes certainly were stopped, or None. Only that part is red.
     """
 
     since_ns: int
@@ -30,7 +34,7 @@ class Band(NamedTuple):
 
     @property
     def text(self) -> str:
-        """Its label, with the duration that the timeline has for the outage."""
+        """The label, with the duration that the timeline has for the outage; "" for a time without data."""
         if (outage := self.outage) is None:
             return ""
         if not (outage.is_lasting or outage.shortest_ns):
@@ -41,7 +45,13 @@ class Band(NamedTuple):
 
 
 def bands(periods: Sequence[Period], since_ns: int, until_ns: int) -> list[Band]:
-    """Return the bands that reach into a time range. None is longer than its period."""
+    """Return the bands that overlap a time range, unsorted and not clipped to the range.
+
+    Args:
+        periods: The data, oldest first. A band ends with its period, and a pause between two periods is a band too.
+        since_ns: The start of the range, in nanoseconds since the epoch.
+        until_ns: The end of the range, which is excluded.
+    """
     between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
     found = [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
     found += (band for period in periods for band in _bands_of(period))
@@ -78,7 +88,17 @@ def label_order(found: Sequence[Band]) -> list[Band]:
 
 
 def label_sides(band: Band, found: Sequence[Band], scale: TimeScale, width_px: float) -> list[tuple[float, int]]:
-    """Return where a label cannot be taken for that of another band: an x, and -1 or 1 for left or right of it."""
+    """Return the places where a band's label cannot be mistaken for the label of another band.
+
+    Args:
+        band: The band to label.
+        found: All visible bands.
+        scale: The time axis.
+        width_px: The width of the label.
+
+    Returns:
+        (x in pixels, direction) pairs, best first. The label goes left of x for -1, and right of x for 1.
+    """
     left, right, reach = scale.clip(band.since_ns), scale.clip(band.until_ns), width_px + _CLEAR_PX
     # A red label is not mistaken for that of a hatch.
     rivals = (other for other in found if other is not band and (other.proved_ns or not band.proved_ns))

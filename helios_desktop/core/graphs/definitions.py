@@ -65,7 +65,15 @@ METRIC: Final = "metric:"
 
 
 class GraphLine(NamedTuple):
-    """One line of a graph. That of a member has its name and its colour. `sender`: whose RPCs to all peers it has."""
+    """One line of a graph.
+
+    Attributes:
+        name: The label, such as `node2`, `node2 p99` or `cluster`.
+        key: The series that is drawn.
+        is_member: Whether the line belongs to one member, and so has that member's name and colour.
+        is_faint: Whether it is a secondary line, such as p50 beside p99.
+        sender: The node whose RPCs to all peers the line sums up, or "the leader"; "" for other lines.
+    """
 
     name: str
     key: SeriesKey
@@ -83,8 +91,10 @@ class GraphLine(NamedTuple):
 class Quantity:
     """How values of one kind are written.
 
-    unit: for raw numbers, when they are copied or entered
-    text: a value with its unit; tick: a round one for the axis
+    Attributes:
+        unit: The unit of raw numbers, when they are copied or entered; "" for counts.
+        text: Formats a value with its unit.
+        tick: Formats a round value for the axis.
     """
 
     unit: str
@@ -114,22 +124,26 @@ _BY_SUFFIX: Final = {
 
 @dataclass(frozen=True)
 class GraphDefinition:
-    """A graph.
+    """Declares what a graph shows, without any data.
 
-    key:        never changed, because settings contain it
-    lines:      selects the lines from the known series
-    caption:    written above the graph
-    highest:    what the gutter calls the highest of several lines; "" for its name
-    topic:      the subscription that it needs
-    note:       an addition to the value of a line
-    absence:    why it is empty although the cluster is connected
-    is_stepped: a value is valid until the next one
-    high:       a higher value is drawn like a warning
-    valid_s:    a longer time without a sample is one without data
-    is_low_bad: the lowest value of an incident is its extreme, and not the highest
-    is_estimate: the values come from the buckets of a histogram
-    is_of_followers: the leader has no value
-    is_listed:  the user can add it; otherwise only incidents show it
+    Attributes:
+        key: Identifies the graph. It never changes, because settings contain it.
+        title: The name for people.
+        quantity: How the values are formatted.
+        lines: Selects the lines, given the keys of the known series and the state.
+        explanation: Sentences about what the values mean.
+        caption: The text above the graph.
+        highest: What the gutter calls the highest of several lines; "" for the name of that line.
+        topic: The subscription that the graph needs, if any.
+        note: Returns an addition to a line's value, or "", given its samples and a time in seconds since the epoch.
+        absence: Returns why the graph is empty although the cluster is connected.
+        is_stepped: Whether a value is valid until the next value.
+        high: The threshold above which a value is drawn as a warning; infinite for none.
+        valid_s: A longer time without a sample is a gap. Infinite if there are samples only when something happens.
+        is_low_bad: Whether the extreme of an incident is the lowest value instead of the highest.
+        is_estimate: Whether the values come from the buckets of a histogram.
+        is_of_followers: Whether the leader has no value.
+        is_listed: Whether the user can add the graph. Otherwise only incidents show it.
     """
 
     key: str
@@ -156,7 +170,12 @@ class GraphDefinition:
         return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
 
     def axis(self, values: Array, usual: float) -> AxisRange:
-        """Return an axis with room for these values, of which there is at least one."""
+        """Return a value axis with room for all values.
+
+        Args:
+            values: At least one value.
+            usual: The median. A peak far above it leads to a log scale; 0 keeps the scale linear.
+        """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
 
@@ -166,7 +185,7 @@ class GraphDefinition:
 
 
 def standard_graphs() -> list[GraphDefinition]:
-    """Return the graphs that no rule declares."""
+    """Return the built-in graphs, which no rule declares: latency, round trip, commits, lag and term."""
     lag = (
         "Entries that the leader has committed and the follower has not. "
         "≈ estimates when the follower will have caught up, from how fast the lag shrank "
@@ -229,7 +248,12 @@ def _stats_in(statistic: str) -> Sequence[str]:
 
 
 def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
-    """Return the statistics that these series have for each kind of RPC. The first of each is the default."""
+    """Return what the user can choose for `latency_graph`, given the keys of all known series.
+
+    Returns:
+        The statistics by kind of RPC, such as `{"append_entries": ["p99", "p50"]}`. The first kind and the first
+        statistic are the defaults.
+    """
     reports = filter(None, (observer.report.latency for observer in state.observers.values()))
     has_kinds = any(peer.append_entries for report in reports for peer in (report.value.peers or {}).values())
     stats: dict[str, set[str]] = {}
@@ -246,7 +270,13 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
 
 
 def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
-    """Return the latency graph for one of the `latency_choices`."""
+    """Return the latency graph for one of the `latency_choices`.
+
+    Args:
+        keys: The keys of all known series.
+        rpc: A key of the choices, such as `append_entries`.
+        statistic: One of the choices for that RPC, such as `p99`.
+    """
     stored = "" if rpc == _APPEND_ENTRIES else rpc
     whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
     if whole is None or any(key.kind in ("peer", "rpc") and (_rpc_of(key) or _APPEND_ENTRIES) == rpc for key in keys):

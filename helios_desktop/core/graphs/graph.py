@@ -50,10 +50,11 @@ _POINTER_PX: Final = 3
 class IncidentFocus(NamedTuple):
     """What the graphs show of one incident. Times are in epoch nanoseconds.
 
-    incident: its cause is written into the lanes of its members, and the gutter has the extreme value of its time
-    range_ns: the time range to show; None for that of the user, which follows the present
-    keys:     the graphs from cause to effect. Those that the source does not have are left out
-    marks_ns: the times that get the numbers 1, 2, …
+    Attributes:
+        incident: The incident. The lanes of its members show its cause, and the gutter the extreme during its time.
+        range_ns: Start and end of the range to show; None for the user's range, which follows the present.
+        keys: The keys of the graphs, from cause to effect. Graphs that the source does not have are left out.
+        marks_ns: The times that get the numbers 1, 2, …
     """
 
     incident: Incident
@@ -63,16 +64,20 @@ class IncidentFocus(NamedTuple):
 
 
 class VisibleData(NamedTuple):
-    """What all graphs draw from.
+    """The input that all graphs share. Times count from the epoch.
 
-    now_ns:     the time that is shown: data after it is only there in a replay
-    stopped:    why nothing is committed now, "" unless writes are proved to be stopped
-    focus_s:    the time of an incident, or the range that the user selected. Its extreme replaces the latest value
-    pointed_ns: the time under the pointer, None if there is none
-    node:       show only the lines of this node
-    blind_ns:   since when no server has reported anything, None if one does
-    affected:   the members of the focused incident. Its extreme is theirs, and names no other member
-    absence:    explains why a graph is empty at a time in epoch nanoseconds
+    Attributes:
+        periods: The data, oldest first, without overlaps.
+        scale: The visible time range and its width.
+        now_ns: The time that is shown as the present. Only a replay has later data.
+        state: The state of the cluster at that time.
+        stopped: Why nothing is committed now; "" unless writes are proved to be stopped.
+        focus_s: Start and end of an incident or of the user's selection, whose extreme replaces the latest value.
+        pointed_ns: The time under the pointer, if any.
+        node: Hide the lines of all other members; None to show all.
+        blind_ns: Since when no server has reported anything; None if a server reports.
+        affected: The members of the focused incident. Their lines supply the extreme, which names no other member.
+        absence: Explains why a graph is empty, given the graph, `state` and `now_ns`.
     """
 
     periods: Sequence[Period]
@@ -94,10 +99,17 @@ class VisibleData(NamedTuple):
 
 
 class GraphReading(NamedTuple):
-    """The text in the gutter: the value of `line`, and a detail.
+    """The text in the gutter beside a graph.
 
-    An old value is dimmed; a `high` one is drawn like a warning.
-    extreme: "peak" or "lowest" if it is not the latest value; point: its time in seconds since the epoch, and itself
+    Attributes:
+        value: The formatted value, or "Off"; "" if there is none.
+        detail: An addition such as `on node2` or `usually 4.6 ms`.
+        line: The name of the line that has the value, or "".
+        is_old: Whether the value is not current, and is dimmed.
+        is_high: Whether the value is above the threshold, and is drawn as a warning.
+        is_critical: Whether the value shows that writes are stopped.
+        extreme: "peak" or "lowest" for the extreme of the focused time, otherwise "".
+        point: The time of that extreme in seconds since the epoch, and its value.
     """
 
     value: str = ""
@@ -111,9 +123,15 @@ class GraphReading(NamedTuple):
 
 
 class ShownLine(NamedTuple):
-    """A line with all its samples, those in the time range, and the points to draw.
+    """A line of a graph with its data.
 
-    last: time and value of its last sample until the end of the range; has_ended: that is not a current value
+    Attributes:
+        line: The name and the series.
+        samples: All samples.
+        visible: The samples in the time range.
+        points: The downsampled points to draw.
+        last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
+        has_ended: Whether `last` is no longer a current value.
     """
 
     line: GraphLine
@@ -125,7 +143,15 @@ class ShownLine(NamedTuple):
 
 
 class LegendRow(NamedTuple):
-    """A line, its `current` value, its usual value, and its peak in the time range. None if there is no such value."""
+    """The figures of one line in the legend. A figure is None if it is unknown.
+
+    Attributes:
+        line: The line.
+        value: The value at the pointer, or at the end of the range.
+        usual: The median, outside of the focused time if possible.
+        peak: The highest value in the time range.
+        is_leader: Whether the line has no value because its member is the leader.
+    """
 
     line: GraphLine
     value: float | None = None
@@ -137,8 +163,16 @@ class LegendRow(NamedTuple):
 class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
-    off:     the visible times in which its topic was turned off
-    lines:   `all_lines`, or only the one whose name is `isolated`
+    Attributes:
+        definition: What the graph shows.
+        isolated: The name of the only line to show; None for all. It takes effect with the next `update`.
+        all_lines: The lines that have data in the time range.
+        lines: `all_lines`, or only the isolated line.
+        reading: The text in the gutter.
+        axis: The value axis.
+        absence: The placeholder text of an empty graph, otherwise "".
+        data: The input of the last `update`.
+        off: The visible periods in which the graph's topic was turned off.
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
@@ -178,7 +212,12 @@ class GraphRow:
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def read(self, pointed_ns: int | None) -> None:
-        """Read the values at this time, or else the latest or the extreme ones."""
+        """Set `reading` and `current` for a position of the pointer.
+
+        Args:
+            pointed_ns: The time under the pointer. With None, the reading is the extreme of the focused time, or else
+                the latest value.
+        """
         if pointed_ns is None:
             self._points = {line.line.name: line.last for line in self.lines if not line.has_ended}
             self.reading = self.extreme() or self._latest()
@@ -192,7 +231,7 @@ class GraphRow:
 
     @property
     def current(self) -> dict[str, float]:
-        """The value of each line at the pointer, or at the end of the range, if it has one there."""
+        """The values at the pointer, or at the end of the range, by line name. Lines without a value are left out."""
         return {name: value for name, (_at_s, value) in self._points.items()}
 
     def sample_time(self, at_ns: int) -> int:
@@ -215,7 +254,12 @@ class GraphRow:
         return {name: point for name, point in found if point is not None}
 
     def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
-        """Return the sample that has the `current` value of a line, or its peak."""
+        """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
+
+        Args:
+            line: The line of one of `all_lines`.
+            is_peak: Return the highest visible sample instead of the sample behind `current`.
+        """
         if not is_peak:
             return self._points.get(line.name)
         times_s, values, _breaks_s = next(shown.visible for shown in self.all_lines if shown.line == line)
@@ -264,7 +308,12 @@ class GraphRow:
         return median(evenly_spread(usual)) if len(usual) else math.nan
 
     def gaps(self, bands: Sequence[Span]) -> Iterator[Span]:
-        """Yield the times without data in seconds, except those that a band or a subscription explains."""
+        """Yield start and end of each visible time without data, in seconds since the epoch.
+
+        Args:
+            bands: Start and end of the bands, in the same unit. Gaps that a band or a subscription explains are
+                skipped.
+        """
         scale, end_s = self.data.scale, self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
             return
@@ -344,7 +393,11 @@ class GraphRow:
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
 
     def extreme(self) -> GraphReading | None:
-        """Return the extreme value of the focused time, and what is usual for its line outside of that time."""
+        """Return the extreme value of the focused time, and what is usual for its line outside of that time.
+
+        Returns:
+            None if no time is focused, or no line has a sample in that time.
+        """
         if self.data.focus_s is None:
             return None
         since_s, until_s = self.data.focus_s
@@ -397,12 +450,23 @@ class GraphRow:
 
 
 def whose_text(name: str, values: Sequence[float]) -> str:
-    """Return who has the highest of these values: `on node2`, or `on all nodes` if they are equal."""
+    """Return `on node2`, or `on all nodes` if there are several values and all are equal.
+
+    Args:
+        name: The node with the highest value.
+        values: The values of all nodes.
+    """
     return "on all nodes" if len(values) > 1 and min(values) == max(values) else f"on {name}"
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:
-    """Return the times in which a topic was turned off, as far as they are in the range. Only the last can be open."""
+    """Return the times in which a topic was turned off. Only a time in the last period can have no end.
+
+    Args:
+        periods: The data, oldest first.
+        topic: The subscription.
+        scale: The visible range. The returned times overlap it, but are not clipped to it.
+    """
     found: dict[int, Gap] = {}
     for period in periods:
         for span in off_spans(period.state, topic):

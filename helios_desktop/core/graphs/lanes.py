@@ -21,9 +21,13 @@ LOST_KIND: Final = "lost"
 class Part(NamedTuple):
     """A part of a member's lane.
 
-    kind:     the value of its role, or `LOST_KIND` if it took no part in the cluster
-    word:     the role as its source calls it, or why it was lost
-    incident: the one that says why
+    Attributes:
+        kind: The value of the member's `Role`, or `LOST_KIND` if the member took no part in the cluster.
+        since_ns: The start, in nanoseconds since the epoch.
+        until_ns: The end.
+        word: The role as the source calls it, or why the member was lost.
+        term: The term of the role; None if unknown.
+        incident: The incident that explains why the member was lost, if any.
     """
 
     kind: str
@@ -35,7 +39,7 @@ class Part(NamedTuple):
 
 
 def with_term(text: str, term: int | None) -> str:
-    """Return `leader, term 5`, for example."""
+    """Append the term to a text, as in `leader, term 5`. A term of None leaves the text unchanged."""
     return text if term is None else f"{text}, term {count_text(term)}"
 
 
@@ -60,7 +64,16 @@ def leader_lane(periods: Sequence[Period], since_ns: int) -> list[LeadershipInte
 def member_lanes(
     periods: Sequence[Period], leads: Sequence[LeadershipInterval], since_ns: int
 ) -> dict[str, list[Part]]:
-    """Return the parts that are not over by `since_ns`, oldest first, of each node that was a member since then."""
+    """Return the roles over time of each node that has been a member since a time.
+
+    Args:
+        periods: The data, oldest first.
+        leads: The result of `leader_lane`. A leader's role counts as unknown while these name another leader, or none.
+        since_ns: Parts that are over by this time are left out.
+
+    Returns:
+        The parts of each lane, oldest first, by node in the order of the names.
+    """
     found: dict[str, list[Part]] = {}
     for period in periods:
         for node, spans in period.state.role_spans.items():

@@ -22,11 +22,14 @@ _RATE_S: Final = 20.0
 
 
 class GraphOverview(NamedTuple):
-    """What a row shows.
+    """A graph as one row of a list.
 
-    value:  "" if there is none in the visible range
-    note:   the rate of a counter, or what the value is, such as `on node2`; the age of a value that `is_old`
-    sparkline: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
+    Attributes:
+        value: The formatted latest value; "" if the visible range has none, or the topic is off.
+        note: The rate of a counter, a qualifier such as `on node2`, or the age of an old value.
+        sparkline: The highest value in each of `COLUMNS` parts of the visible range; NaN for a part without data.
+        is_off: Whether the graph's topic is turned off.
+        is_old: Whether the value is no longer current.
     """
 
     value: str
@@ -37,7 +40,13 @@ class GraphOverview(NamedTuple):
 
 
 def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey]) -> GraphOverview:
-    """Return the overview of a graph in the visible range. `keys` are those of all series in it."""
+    """Return the latest value and the sparkline of a graph.
+
+    Args:
+        definition: The graph.
+        data: The samples and the visible range.
+        keys: The keys of all series in `data.periods`.
+    """
     since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
     edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
     sparkline, valid_s = np.full(COLUMNS, np.nan), definition.valid_s

@@ -15,7 +15,7 @@ class SeriesSource(Protocol):
         """Return the keys of all series."""
 
     def get(self, key: SeriesKey, /) -> Sampled | None:
-        """Return one series."""
+        """Return the samples of a series; None if the key is unknown."""
 
 
 class IncidentMark(NamedTuple):
@@ -26,9 +26,15 @@ class IncidentMark(NamedTuple):
 
 
 class Period(NamedTuple):
-    """The data for the time from `since_ns` to `until_ns`.
+    """The data that graphs need for one stretch of time, from memory or from one recorded run.
 
-    is_reduced: there was no room for all samples, so the older ones are only extremes
+    Attributes:
+        since_ns: The start, in nanoseconds since the epoch.
+        until_ns: The end.
+        state: The state at the end or later, which has the history of roles, leaders and outages.
+        series: The samples, which can extend beyond both ends.
+        incidents: The incidents, each in its last known form.
+        is_reduced: Whether only the extremes of older samples were kept, to save memory.
     """
 
     since_ns: int

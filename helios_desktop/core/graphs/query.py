@@ -50,7 +50,12 @@ _Block = Callable[[], Sequence[SampleRow]]
 
 
 def start_of(series: SeriesStore, default_ns: int) -> int:
-    """Return since when these series are complete. They keep only their latest samples."""
+    """Return since when all series are complete, in nanoseconds since the epoch.
+
+    Args:
+        series: The series in memory, which keep only their latest samples.
+        default_ns: The result if there are no samples.
+    """
     found = [line for _key, line in series.items() if len(line)]
     full = [float(line.times_s[0]) for line in found if line.is_full]
     first_s = max(full) if full else min((float(line.times_s[0]) for line in found), default=math.inf)
@@ -59,7 +64,13 @@ def start_of(series: SeriesStore, default_ns: int) -> int:
 
 
 def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Period:
-    """Return what a monitor or a replay knows without its file."""
+    """Return what a monitor or a replay knows without its file.
+
+    Args:
+        source: The monitor or replay. The period shares its series, and does not copy them.
+        since_ns: The start of the period, such as the result of `start_of`.
+        now_ns: The end of the period.
+    """
     state, log = source.state, source.log
     # The state has the latest version of each open incident.
     latest = {incident.key: incident for incident in state.open_incidents}
@@ -71,9 +82,15 @@ def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Perio
 
 
 def combined(recorded: Sequence[Period], memory: Period, *, is_replay: bool) -> list[Period]:
-    """Return periods that do not overlap, oldest first. Where the clock was set back, the later run counts.
+    """Merge the periods from a file with the period in memory.
 
-    is_replay: what was recorded after the end of `memory` is known too
+    Args:
+        recorded: The result of `read_periods`.
+        memory: The result of `period_in_memory`.
+        is_replay: Also include what was recorded after the end of `memory`.
+
+    Returns:
+        Periods that do not overlap, oldest first. If the clock was set back, the later run counts.
     """
     now_ns = memory.until_ns
     later = [period for period in recorded if is_replay and period.until_ns > now_ns]
@@ -89,8 +106,13 @@ def combined(recorded: Sequence[Period], memory: Period, *, is_replay: bool) -> 
 class RecordedRun(NamedTuple):
     """The part of a run that is in a time range.
 
-    state:  at `until_ns`, or a little later
-    blocks: each reads some samples, oldest first. Together they have all in the range, and some on either side
+    Attributes:
+        run: The whole run.
+        since_ns: The start of the part, in nanoseconds since the epoch.
+        until_ns: The end of the part, which is excluded.
+        state: The state at `until_ns`, or a little later.
+        blocks: Functions that each read some samples from the open file, oldest first. Together they return all samples
+            in the range, and some on either side.
     """
 
     run: RunRow
@@ -131,7 +153,15 @@ def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
 
 
 def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Period]:
-    """Return a period with all samples for each of the `recorded_runs`."""
+    """Read one period per run in a time range, oldest first. Raises as `JournalReader` does.
+
+    Beyond `MAX_BYTES`, only the extremes of the older samples are kept.
+
+    Args:
+        reader: The journal or recording.
+        since_ns: The start of the range, in nanoseconds since the epoch.
+        until_ns: The end of the range, which is excluded.
+    """
     periods: list[Period] = []
     room = MAX_BYTES
     for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
@@ -145,9 +175,14 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
 
 
 def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[SeriesKey, Samples], bool]:
-    """Return the series in successive checkpoints, which are given newest first. What is damaged is left out.
+    """Decode and join the samples of successive checkpoints. Damaged samples are left out.
 
-    room: after so many bytes, only the extremes of each checkpoint are kept. The second result says if that happened
+    Args:
+        rows: The samples of each checkpoint, newest first.
+        room: After this many encoded bytes, only the extremes of each checkpoint are kept.
+
+    Returns:
+        The series by key, and whether `room` was exceeded.
     """
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     for row in rows:
@@ -187,7 +222,13 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> tuple[Obs
 
 
 def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation | None:
-    """Return the message that had a sample, if `state` is that of its time. A value is valid until the next message."""
+    """Return the message that reported a sample; None if the state has no such message.
+
+    Args:
+        state: The state at the time of the sample.
+        key: The series of the sample.
+        at_ns: The time of the sample. The message can be older, because a value is valid until the next message.
+    """
     found: list[tuple[bool, bool, Observation]] = []
     for observer in state.observers.values():
         report, topic = observer.report, TOPICS.get(key.kind)

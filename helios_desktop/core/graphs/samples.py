@@ -21,7 +21,13 @@ Point = tuple[float, float]
 
 
 class Samples(NamedTuple):
-    """Values computed from a series. The arrays are copies, so they remain valid when the series changes."""
+    """Values computed from a series. The arrays are copies, so they remain valid when the series changes.
+
+    Attributes:
+        times_s: The times in seconds since the epoch, ascending.
+        values: One value per time.
+        breaks_s: The time of the first sample after each gap.
+    """
 
     times_s: Array
     values: Array
@@ -40,10 +46,17 @@ EMPTY: Final = Polyline(np.empty(0), np.empty(0), np.empty(0, dtype=np.bool_))
 
 
 def polyline(samples: Sampled, start_s: float, end_s: float, columns: int) -> Polyline:
-    """Return the samples in [start_s, end_s] and one more on either side, for a graph that is `columns` pixels wide.
+    """Return the points to draw for a time range, with one more sample on either side.
 
-    If there are more than two samples per column, each column keeps its lowest and highest one, so that no peak is
-    lost. The result does not share memory with the series.
+    Args:
+        samples: The series.
+        start_s: The start of the range, in seconds since the epoch.
+        end_s: The end of the range, which is included.
+        columns: The width of the graph in pixels. With more than two samples per column, each column keeps its lowest
+            and its highest sample, so that no peak is lost.
+
+    Returns:
+        Times as `x` and values as `y`, not pixels. They share no memory with the series.
     """
     times = samples.times_s
     first = max(0, int(np.searchsorted(times, start_s, side="left")) - 1)
@@ -91,9 +104,15 @@ def stepped(line: Polyline) -> Polyline:
 
 
 def split_at(line: Polyline, level: float, height: Callable[[Array], Array] = np.asarray) -> tuple[Polyline, Polyline]:
-    """Return the parts of a line whose `y` is at most `level`, and the other parts.
+    """Split a line at a threshold.
 
-    They meet where it crosses, on an axis that draws values at this `height`.
+    Args:
+        line: The line.
+        level: The threshold, in the unit of `line.y`.
+        height: Maps values to their height on the axis, so that the crossings are also right on a log scale.
+
+    Returns:
+        The parts at or below `level`, and the parts above it. Both contain the crossings.
     """
     x, y, joins = line
     at = np.flatnonzero(joins[:-1] & ((y[:-1] > level) != (y[1:] > level)))
@@ -104,7 +123,7 @@ def split_at(line: Polyline, level: float, height: Callable[[Array], Array] = np
 
 
 def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
-    """Return the wanted points, joined only if they were neighbours."""
+    """Return the points for which the mask `wanted` is true, joined only if they were joined neighbours."""
     joins = line.joins & np.concatenate((wanted[1:], [False]))
     return Polyline(line.x[wanted], line.y[wanted], joins[wanted])
 
@@ -123,7 +142,11 @@ def band_edges(lower: Polyline, upper: Polyline) -> tuple[Polyline, Polyline]:
 
 
 def extents(line: Polyline, left: float, right: float) -> Array:
-    """Return the lowest and the highest y of each segment of the line between two x, with the shape (2, segments)."""
+    """Return the vertical extent of each segment of `line`, clipped to the x range from `left` to `right`.
+
+    Returns:
+        An array of shape (2, segments): the lowest y in row 0, and the highest y in row 1.
+    """
     x, y, joins = line
     at = np.flatnonzero(joins[:-1] & (x[1:] >= left) & (x[:-1] <= right))
     x0, x1, y0, y1 = x[at], x[at + 1], y[at], y[at + 1]
@@ -133,7 +156,7 @@ def extents(line: Polyline, left: float, right: float) -> Array:
 
 
 def evenly_spread(values: Array) -> Array:
-    """Return enough of the values to tell what is usual. All those of a week would make the window pause."""
+    """Return every n-th value, at most 20 000, to estimate a median. A whole week would make the window pause."""
     return values[:: 1 + len(values) // _ENOUGH]
 
 
@@ -144,7 +167,7 @@ def median(values: Array) -> float:
 
 
 def growth(counter: Sampled) -> Samples:
-    """Return the increase of a counter per second. A counter that fell was restarted."""
+    """Return the increase of a counter per second. A fall is a restart, and leaves a gap in the result."""
     times, values = counter.times_s, counter.values
     elapsed_s, increase = np.diff(times), np.diff(values)
     is_valid = (elapsed_s > 0) & (increase >= 0) & ~np.isin(times[1:], counter.breaks_s)
@@ -166,14 +189,25 @@ def value_at(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, floa
 
 
 def time_ns(sample: Point) -> int:
-    """Return the time of a sample, without the error of the float, which could move it into the second before."""
+    """Return the time of a (seconds, value) sample in nanoseconds, rounded to microseconds.
+
+    Without rounding, the error of the float could move the time into the second before.
+    """
     return round(sample[0] * 1e6) * 1_000
 
 
 def sample_on_line(samples: Sampled, at_s: float, reach_s: float, column_s: float, sign: int) -> Point | None:
-    """Return the sample that the line shows at a time; None if there is no line, and no sample within `reach_s`.
+    """Return the sample that a line shows at a time.
 
-    If several samples share the pixel, which is `column_s` wide, it is the highest one, or with `sign` -1 the lowest.
+    Args:
+        samples: The series.
+        at_s: The time, in seconds since the epoch.
+        reach_s: How far away the nearest sample can be if no line is drawn at that time.
+        column_s: The width of a window around `at_s` whose extreme is preferred to the nearest sample; 0 for none.
+        sign: 1 if the extreme is the highest value, -1 if it is the lowest.
+
+    Returns:
+        Time and value; None if there is neither a line nor a sample within reach.
     """
     times, breaks_s = samples.times_s, samples.breaks_s
     first, after, last = np.searchsorted(times, (at_s - column_s / 2, at_s, at_s + column_s / 2)).tolist()
@@ -213,7 +247,15 @@ def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
 def times_without_data(
     lines: Sequence[Polyline], start_s: float, end_s: float, columns: int, valid_s: float = FRESH_S
 ) -> list[Span]:
-    """Return the parts of [start_s, end_s] after the first sample in which no line has any for over `valid_s`."""
+    """Return start and end of each gap that all lines share. The time before the first point is no gap.
+
+    Args:
+        lines: Results of `polyline`, with at least one point in total.
+        start_s: The start of the range to which gaps are clipped, in seconds since the epoch.
+        end_s: The end of that range.
+        columns: The width of the graph in pixels. Gaps of up to three pixels are ignored.
+        valid_s: Gaps of up to this length are ignored.
+    """
     times = np.sort(np.concatenate([line.x for line in lines]))
     # Downsampled points are two columns apart.
     min_gap_s = max(valid_s, 3 * (end_s - start_s) / columns)
@@ -224,7 +266,7 @@ def times_without_data(
 
 
 def merged_spans(spans: Iterable[Span], min_length: float) -> list[Span]:
-    """Return the spans in order. Those that overlap, once each is at least `min_length` long, become one."""
+    """Extend each (start, end) span to at least `min_length`, merge those that overlap, and return them sorted."""
     merged: list[Span] = []
     for since, until in sorted(span for span in spans if span[0] <= span[1]):
         end = max(until, since + min_length)

@@ -53,23 +53,31 @@ class TimeScale(NamedTuple):
         return self.until_ns - self.since_ns
 
     def x_of(self, at_ns: int) -> float:
-        """Return the position of a time, which can be outside of the visible range."""
+        """Return the position of a time in pixels from the left edge. It can be outside of the visible range."""
         return (at_ns - self.since_ns) / self.span_ns * self.width_px
 
     def clip(self, at_ns: int) -> float:
-        """Return the position of a time, or the end of the scale that is nearest to it."""
+        """Return the position of a time in pixels, limited to the range from 0 to `width_px`."""
         return min(max(0.0, self.x_of(at_ns)), float(self.width_px))
 
     def at(self, x: float) -> int:
-        """Return the time at a position, limited to the visible range."""
+        """Return the time in nanoseconds at `x` pixels from the left edge, limited to the visible range."""
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
 
 
 def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
-    """Return the labels of round times in [start_s, end_s], about `room_s` or more apart, by epoch seconds.
+    """Return the labels of a time axis at round times. Midnight is labelled with its day.
 
-    Midnight is labelled with its day. Relative ticks are counted from `now_s`, in the unit of their distance.
+    Args:
+        start_s: The start of the axis, in seconds since the epoch.
+        end_s: The end of the axis, which is included.
+        room_s: The approximate minimum distance between two ticks.
+        zone: The time zone, or `TimeStyle.RELATIVE` for distances from `now_s`.
+        now_s: The origin of relative ticks; otherwise unused.
+
+    Returns:
+        The labels by their time in seconds since the epoch, oldest first.
     """
     room_s = max(room_s, (end_s - start_s) / _MAX_TICKS, 1 if zone is TimeStyle.RELATIVE else 0)
     step_s = next((step for step in _STEPS_S if step >= room_s), math.ceil(room_s / _STEPS_S[-1]) * _STEPS_S[-1])
@@ -96,7 +104,13 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
 
 
 def axis_title(scale: TimeScale, style: TimeStyle, present_ns: int) -> str:
-    """Return the zone of a time axis, after the day if the axis has only one and that is not today."""
+    """Return the title of a time axis, such as `UTC` or `22 Nov, UTC`.
+
+    Args:
+        scale: The visible range.
+        style: The time format of the window.
+        present_ns: The current time. The title names the day if the range is within one day that is not today.
+    """
     zone = zone_label(style, scale.until_ns)
     if zone != zone_label(style, scale.since_ns):
         zone = "local time"
@@ -105,9 +119,13 @@ def axis_title(scale: TimeScale, style: TimeStyle, present_ns: int) -> str:
 
 
 class AxisRange(NamedTuple):
-    """The values at the bottom and the top of a graph.
+    """The value axis of a graph.
 
-    has_zero: the bottom of a log scale stands for 0, and for all that is too small for it
+    Attributes:
+        low: The value at the bottom.
+        top: The value at the top.
+        is_log: Whether the scale is logarithmic.
+        has_zero: Whether the bottom of a log scale stands for 0, and for all values that are too small for the scale.
     """
 
     low: float
@@ -129,19 +147,21 @@ class AxisRange(NamedTuple):
         return (values - self.low) / (self.top - self.low)
 
     def share(self, value: float) -> float:
-        """Return the height of one value."""
+        """Return the height of a value, from 0 at the bottom to 1 at the top."""
         return float(self.shares(np.array([value]))[0])
 
     def value(self, share: float) -> float:
-        """Return the value at a height."""
+        """Return the value at a height, which is 0 at the bottom and 1 at the top."""
         if self.is_log:
             return float(self.low * (self.top / self.low) ** share)
         return self.low + share * (self.top - self.low)
 
     def ticks(self, text: Callable[[float], str], most: int = 3) -> list[tuple[float, str]]:
-        """Return height and label of the grid lines, from the top down; on a log scale about `most` powers of ten.
+        """Return height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
 
-        All labels are in one of the units of `text`. A linear scale names it only at the top.
+        Args:
+            text: Formats a value. All labels use one of its units, which a linear scale names only at the top.
+            most: About how many powers of ten a log scale gets. A linear scale always has three lines.
         """
         if self.is_log:
             decades = round(math.log10(self.top / self.low))
@@ -163,10 +183,16 @@ def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
 
 
 def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) -> AxisRange:
-    """Return a round range with room for all values, on a log scale if the peak is over 20 times the `usual` value.
+    """Return a round range with room for all values.
 
-    A linear one begins at zero, so that a height can be read as an amount, or below it for negative values. If
-    `is_level`, only differences matter, and it begins just below the lowest value if that is far from zero.
+    A linear range begins at zero, so that a height can be read as an amount, or below zero for negative values.
+
+    Args:
+        values: At least one value.
+        usual: The median. The scale is logarithmic if the peak is over 20 times as high; 0 keeps it linear.
+        is_whole: Whether the values are integers, so that the ticks should be too.
+        is_level: Whether only differences matter. The scale is then linear, and begins just below the lowest value if
+            that is far from zero.
     """
     lowest, highest = float(values.min()), float(values.max())
     if lowest < 0:

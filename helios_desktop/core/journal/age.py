@@ -15,7 +15,10 @@ CONFIRMATION_NS: Final = 3_600 * NS
 class Span(NamedTuple):
     """A part of one run, with the times that were recorded.
 
-    correction_ns: by how much the clock was changed afterwards, while the same process was recording
+    Attributes:
+        begin_ns: The start, in nanoseconds since the epoch by the clock of that time.
+        end_ns: The end.
+        correction_ns: By how much the clock was changed afterwards, while the same process was recording.
     """
 
     begin_ns: int
@@ -29,7 +32,15 @@ class Span(NamedTuple):
 
 
 def estimate_now(spans: Sequence[Span], now_ns: int) -> list[int]:
-    """Return what the time is at least, according to the system's clock and to each span of the last recorded hour."""
+    """Return estimates of the current time, in nanoseconds since the epoch.
+
+    Args:
+        spans: The spans in the order of their recording.
+        now_ns: The time by the system's clock.
+
+    Returns:
+        `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
+    """
     estimates, recorded_ns = [now_ns], 0
     for span in reversed(spans):
         estimates.append(span.end_ns + recorded_ns)
@@ -40,10 +51,15 @@ def estimate_now(spans: Sequence[Span], now_ns: int) -> list[int]:
 
 
 def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
-    """Return how many of the first spans are older than `age_s`. `spans` are in the order of their recording.
+    """Return how many spans at the start of the list are too old to keep.
 
-    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an
-    hour of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
+    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an hour
+    of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
+
+    Args:
+        spans: The spans in the order of their recording.
+        now_ns: The time by the system's clock, which may be wrong.
+        age_s: The maximum age.
     """
     estimates = estimate_now(spans, now_ns)
     limit_ns, future_ns = min(estimates) - age_s * NS, max(estimates)

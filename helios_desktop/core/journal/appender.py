@@ -46,8 +46,14 @@ CLOSING_S: Final = 10.0
 class JournalAppender:
     """Records into one file, from `open` to `close`. All calls belong to the event loop.
 
-    Observations that cannot be written wait in memory. If the memory limit is reached, they become a gap. The writer's
-    thread calls `limits` each time, so that changed settings apply immediately.
+    Args:
+        path: The journal, which is created if necessary.
+        run: What the journal stores about this run.
+        limits: Returns the retention limits. The writer's thread calls it each time, so that changed settings apply
+            immediately.
+        connect: Opens the file for writing.
+        max_waiting_bytes: The memory limit for observations that wait to be written. Further observations are dropped,
+            and become a gap.
     """
 
     def __init__(

@@ -35,7 +35,16 @@ PeriodicCounts = dict[str, dict[str, _Count]]
 
 
 class ChunkHeader(NamedTuple):
-    """What is known about a chunk without reading it. Its events have the numbers in [first_event, end_event)."""
+    """What is known about a chunk without reading it.
+
+    Attributes:
+        first_seq: The number of the first observation.
+        last_seq: The number of the last observation.
+        first_ns: When the first observation was received, in nanoseconds since the epoch.
+        last_ns: When the last observation was received.
+        first_event: The number of the first event.
+        end_event: The number after that of the last event; `first_event` if the chunk has no events.
+    """
 
     first_seq: int
     last_seq: int
@@ -76,7 +85,13 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
 
 
 def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> ChunkLine:
-    """Return the line for an observation."""
+    """Return the line that stores an observation in a chunk.
+
+    Args:
+        seen: The observation.
+        events: How many new events the observation reported.
+        periodic: Which of these events is the periodic message itself; None if there is no such event.
+    """
     return ChunkLine(
         seen.received_ns, seen.observer, seen.epoch, seen.kind, seen.text, seen.source, seen.status, events, periodic
     )
@@ -94,7 +109,16 @@ def _wide_bytes(line: ChunkLine) -> int:
 
 
 class ChunkBuilder:
-    """Collects the lines of one chunk. `row` can be called at any time, and compresses only what was added since."""
+    """Collects the lines of one chunk. `row` can be called at any time, and compresses only what was added since.
+
+    Args:
+        first_seq: The number of the first observation.
+        first_event: The number of the first event.
+
+    Attributes:
+        next_seq: The number that the next observation gets.
+        next_event: The number that the next event gets.
+    """
 
     def __init__(self, first_seq: int, first_event: int) -> None:
         self.next_seq = first_seq
@@ -158,7 +182,7 @@ def _decode_line(line: bytes) -> ChunkLine:
 
 
 def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
-    """Return the lines of a chunk. Raises `DamagedError`."""
+    """Decode a chunk's `observations` column, and check it against `header`. Raises `DamagedError`."""
     data, count = inflate(packed), header.last_seq - header.first_seq + 1
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
         raise DamagedError("it contains an impossible size")
@@ -185,7 +209,7 @@ def decode_counts(text: str) -> PeriodicCounts:
 
 
 def numbered(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[tuple[int, int, ChunkLine]]:
-    """Yield the lines of a chunk, each after its own number and the number of its first event."""
+    """Yield (observation number, number of its first event, line) for each line of a chunk."""
     event = header.first_event
     for seq, line in enumerate(lines, header.first_seq):
         yield seq, event, line

@@ -42,10 +42,18 @@ class Within:
 
 @dataclass(frozen=True)
 class TimeSlice:
-    """Observations `first_seq` to `last_seq` of one run, and its events from `first_event` to below `end_event`.
+    """A range of observations of one run, with their events.
 
-    is_begun: the run has earlier observations, or an earlier checkpoint
-    is_ended: the run has no later observations
+    Attributes:
+        run: The whole run.
+        first_seq: The number of the first observation.
+        last_seq: The number of the last observation.
+        first_event: The number of the first event.
+        end_event: The number after that of the last event.
+        first_ns: When the first observation was received, in nanoseconds since the epoch.
+        last_ns: When the last observation was received.
+        is_begun: The run has earlier observations, or an earlier checkpoint.
+        is_ended: The run has no later observations.
     """
 
     run: RunRow
@@ -144,10 +152,13 @@ def _chunks_of(reader: JournalReader, time_slice: TimeSlice) -> list[ChunkHeader
 class CopyPart:
     """A slice, and how it changes in the new file.
 
-    seq_shift, event_shift: added to its numbers
-    is_continued:  it continues the run of the part before it
-    first_event:   the number, in the source, of the first event after its start
-    states:        checkpoints that replace those of the same number in the source
+    Attributes:
+        time_slice: What is copied.
+        first_event: The number, in the source, of the first event after the start of the slice.
+        seq_shift: Added to the numbers of the observations.
+        event_shift: Added to the numbers of the events.
+        is_continued: The part continues the last run of the new file, and begins no new run.
+        states: Checkpoints to write, which replace the source's checkpoints with the same `seq`.
     """
 
     time_slice: TimeSlice
@@ -161,9 +172,13 @@ class CopyPart:
 def copy_part(
     reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, step: Callable[[int], None]
 ) -> None:
-    """Copy one part of a file into another one, in a transaction.
+    """Copy the observations, events and checkpoints of a part in one transaction, without gaps and notes.
 
-    step: called with the number of observations that were copied; it may raise to cancel
+    Args:
+        reader: The source.
+        connection: The target.
+        part: What to copy, and how to renumber it.
+        step: Called repeatedly with about how many observations were copied since the last call. Raise to cancel.
     """
     with reader.snapshot(), connection:
         _copy_rows(reader, connection, part, _begin_run(connection, part), step)
@@ -178,11 +193,18 @@ def insert_part(
 ) -> bool:
     """Insert one part at the end of a gap that a `NewRun` has left, and shorten the gap, in one transaction.
 
-    Return False if there is no room for it: retention has deleted the gap, or the clock was far ahead once, so that no
-    numbers are left.
+    Args:
+        reader: The source.
+        connection: The journal with the gap.
+        part: What to insert. Its shifts are computed here.
+        gap_since_ns: The start of the gap, which identifies it.
+        join: None to give the part a run of its own. To join the part to the run after the gap, a function that splits
+            the encoded samples of that run's first checkpoint. It returns the first checkpoints of the part with the
+            samples that belong there, and the remaining samples.
 
-    join: if the run after the gap can be the same one, takes its first samples. Returns the first checkpoints of the
-        part with those that belong there, and the others
+    Returns:
+        False if there is no room, and nothing was changed: retention has deleted the gap, or the clock was far ahead
+        once, so that no numbers are left.
     """
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
@@ -282,7 +304,13 @@ def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> N
 
 
 def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Sequence[CopyPart]) -> None:
-    """Add notes that are not there yet. `parts` are all parts that were copied from the file of the notes."""
+    """Add the notes that a file does not have yet, in the current transaction.
+
+    Args:
+        connection: The target.
+        notes: The notes of one source file. A note whose id is taken gets a new id.
+        parts: All parts that were copied from that source, to renumber the events of the notes.
+    """
     known = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - our own names
     ids = {note.id for note in known}
     for note in notes:

@@ -86,11 +86,17 @@ class GuardedConnection(sqlite3.Connection):
 
 
 def open_journal(path: Path) -> sqlite3.Connection:
-    """Open a journal for writing, and create it if necessary. The caller must hold the lock. Others can read meanwhile.
+    """Open a journal for writing, and create it if necessary. The caller must hold the `WriterLock`.
 
-    Committed data survives a crash of the program; a power failure can cost the last seconds.
-    Raises `SchemaError`, `DamagedError` and `UnsupportedSqliteError`; `sqlite3.OperationalError` or OSError if the
-    disk cannot be used.
+    Others can read meanwhile. Committed data survives a crash of the program; a power failure can cost the last
+    seconds.
+
+    Raises:
+        SchemaError: The file belongs to another program or version.
+        DamagedError: The file is damaged.
+        UnsupportedSqliteError: The SQLite library lacks a required feature.
+        sqlite3.OperationalError: SQLite cannot use the disk.
+        OSError: The file or its folder cannot be used.
     """
     _check_sqlite()
     path = resolve_output(path)
@@ -200,7 +206,17 @@ def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def select_integers(connection: sqlite3.Connection, select: str, width: int, *values: object) -> list[list[int]]:
-    """Return all rows of a query with `width` columns of integers. Raises `DamagedError` for any other value."""
+    """Return all rows of a query whose columns are integers.
+
+    Args:
+        connection: The open file.
+        select: A trusted SELECT statement.
+        width: The number of columns that the statement returns.
+        *values: The values for its `?` placeholders.
+
+    Raises:
+        DamagedError: A value is not an integer, or is NULL.
+    """
     # One row of JSON: after each row, a thread would wait for the interpreter lock.
     names = [f"c{number}" for number in range(width)]
     checked = ", ".join(f"iif(typeof({name}) = 'integer', {name}, NULL)" for name in names)
@@ -212,7 +228,7 @@ def select_integers(connection: sqlite3.Connection, select: str, width: int, *va
 
 
 def check_cancelled() -> None:
-    """Raise the error of an interrupted statement if the current job was cancelled."""
+    """Raise `sqlite3.OperationalError`, as an interrupted statement does, if the current job was cancelled."""
     if is_cancelled.get()():
         error = sqlite3.OperationalError("interrupted")
         error.sqlite_errorcode = sqlite3.SQLITE_INTERRUPT
@@ -220,7 +236,11 @@ def check_cancelled() -> None:
 
 
 def check_types(kind: type[T], row: object) -> T:
-    """Return a row that was read. Raises `DamagedError` if it has a value of the wrong type, which SQLite allows."""
+    """Convert a query's result to `kind`, such as `list[tuple[int, str]]`.
+
+    Raises:
+        DamagedError: A value has the wrong type, which SQLite allows.
+    """
     try:
         return msgspec.convert(row, kind)
     except msgspec.ValidationError:

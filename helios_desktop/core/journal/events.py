@@ -27,9 +27,13 @@ _ROWS_PER_INSERT: Final = 500
 class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
     """The column `details`.
 
-    observation: without its text, which is in the column `raw`
-    fact:        None if the event can be decoded from that text
-    evidence:    None stands for `observation`
+    Attributes:
+        observation: The observation without its text, which is in the column `raw`.
+        fact: The body; None if the event can be decoded from that text.
+        timestamp: As in `Event`.
+        evidence: As in `Event`. None stands for `observation`.
+        after_ns: As in `Event`.
+        is_pushed: As in `Event`.
     """
 
     observation: ChunkLine
@@ -126,7 +130,7 @@ def _is_plain(event: Event) -> bool:
 
 
 def plain_event(observation: Observation, node: str) -> Event:
-    """Return the event that is only this frame."""
+    """Decode a frame into an event about `node`, without inferring anything. An invalid frame is `malformed`."""
     message = read_frame(observation.text)
     event_type = "malformed" if isinstance(message.body, Malformed) else message.type
     at_ns, observer = observation.received_ns, observation.observer
@@ -143,7 +147,13 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
 
 
 def event_row(number: int, seq: int, event: Event) -> EventRow:
-    """Return the row of a notable event that observation `seq` reported."""
+    """Return the values of `EVENT_COLUMNS` for `insert_events`.
+
+    Args:
+        number: The number of the event.
+        seq: The number of the observation that reported the event.
+        event: A notable event, which is any event except a periodic message.
+    """
     raw, details = event.observation.text, _Details(replace(line_of(event.observation), text=""))
     if not _is_plain(event):
         raw = raw[:MAX_COPIED_CHARACTERS]

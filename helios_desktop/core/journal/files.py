@@ -161,7 +161,16 @@ def unwritable(path: Path, error: Failure) -> RecordingError:
 
 
 class Progress:
-    """Reports the progress of a long call of `total` steps. `advance` raises `CancelledError` if the user cancelled."""
+    """Reports the progress of a long call, and lets the user cancel it.
+
+    Args:
+        total: The expected number of steps.
+        progress: Called with the share that is done, from 0 to 1.
+        is_cancelled: Polled by `advance`, which raises `CancelledError` if the result is True.
+
+    Attributes:
+        done: The number of steps so far.
+    """
 
     def __init__(self, total: int, progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
         self.done = 0
@@ -189,7 +198,12 @@ class NewFile:
     connection: sqlite3.Connection
 
     def finish(self, program: str, now_ns: int) -> Manifest:
-        """Write the manifest."""
+        """Compute the manifest from the committed rows, store it, and return it.
+
+        Args:
+            program: The version of this program.
+            now_ns: The time of creation, in nanoseconds since the epoch.
+        """
         with closing(JournalReader(self.path)) as reader:
             manifest = replace(find_manifest(reader), program=program, created_ns=now_ns)
         with self.connection:

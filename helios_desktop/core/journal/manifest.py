@@ -50,16 +50,21 @@ class MissingSpan(Struct, frozen=True):
 class Manifest(Struct, frozen=True):
     """Facts about a recording or a journal at one point in time.
 
-    format:        version of the tables
-    cluster, environment: names, "" if unknown
-    sources:       addresses of the gateways, without secrets
-    observers:     names of the gateways that reported something
-    first_ns, last_ns: when the first and the last observation were received, None if there are none
-    gaps:          missing periods, oldest first
-    notes:         number of bookmarks and notes
-    program:       the version that wrote it; for a journal, in its last run
-    created_ns:    when it was saved; for a journal, when its first run began
-    remarks:       if it was made from log files: sentences about what was read, and what is missing
+    Attributes:
+        format: The version of the tables.
+        cluster: The name of the cluster; "" if unknown.
+        environment: The name of the environment; "" if unknown.
+        sources: The addresses of the gateways, without secrets.
+        observers: The names of the gateways that reported something.
+        first_ns: When the first observation was received; None if there are no observations.
+        last_ns: When the last observation was received; None if there are no observations.
+        observations: The number of observations.
+        events: The number of events, including periodic messages.
+        gaps: The missing periods, oldest first.
+        notes: The number of bookmarks and notes.
+        program: The version that wrote the file; for a journal, the version of the last run.
+        created_ns: When the file was saved; for a journal, when its first run began.
+        remarks: For a file made from logs: sentences about what was read, and what is missing.
     """
 
     format: int
@@ -146,7 +151,12 @@ class GapCoverage:
 
 
 def missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
-    """Return the periods of which nothing, or not everything, is in the file, oldest first."""
+    """Return the periods of which nothing, or not everything, is in the file, oldest first.
+
+    Args:
+        reader: The journal or recording.
+        runs: All runs, as `reader.runs()` returns them.
+    """
     gaps = reader.gaps()
     spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
     coverage = GapCoverage(gaps)

@@ -29,7 +29,10 @@ class _State(msgspec.Struct):
 
 
 def missing_source(reader: JournalReader) -> str | None:
-    """Return the name of that source. A short recording has it only in its first observations."""
+    """Return the name of a recorded source whose plugin is not installed, such as `etcd`; None if there is none.
+
+    A short recording names its source only in its first observations, so these are checked besides the last checkpoint.
+    """
     missing = _RELEASED - SOURCES.keys()
     if not missing:
         return None

@@ -16,9 +16,13 @@ COLUMNS: Final = "id, at_ns, until_ns, event, text, written_ns"
 class Note(Struct, frozen=True, gc=False):
     """A note, or a bookmark if `text` is empty. Create it with `new_note`.
 
-    id:       never changes; a note with the same id replaces this one
-    until_ns: the end of a range, None for a single time
-    event:    the number of its event, None if it has none
+    Attributes:
+        id: Never changes. Saving a note with the same id replaces this note.
+        at_ns: The time that the note is about, in nanoseconds since the epoch.
+        until_ns: The end of a range; None for a single time.
+        event: The number of the event that the note is about, if any.
+        text: What the user wrote.
+        written_ns: When the note was written.
     """
 
     id: int
@@ -42,7 +46,15 @@ class RemoveNote(Struct, frozen=True, gc=False):
 
 
 def new_note(text: str, written_ns: int, at_ns: int, *, until_ns: int | None = None, event: int | None = None) -> Note:
-    """Return a new note. Its id is its time in microseconds."""
+    """Return a new note, without saving it.
+
+    Args:
+        text: The text, which `tidy_text` cleans; "" for a bookmark.
+        written_ns: The current time, in nanoseconds since the epoch. The id is this time in microseconds.
+        at_ns: The time that the note is about.
+        until_ns: The end of a range; None for a single time.
+        event: The number of the event that the note is about, if any.
+    """
     return Note(written_ns // 1_000, at_ns, until_ns, event, tidy_text(text), written_ns)
 
 

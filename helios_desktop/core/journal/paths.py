@@ -25,10 +25,12 @@ def journal_folder() -> Path:
 
 
 def journal_path(cluster: str, folder: Path | None = None) -> Path:
-    """Return the path of a cluster's journal.
+    """Return the path of a cluster's journal, which may not exist yet.
 
-    `cluster` is the id of a saved cluster, `scheme-host-port` of an address, or begins with `DEMO`. Each has its own
-    file, even if the file system ignores case.
+    Args:
+        cluster: The id of a saved cluster, `scheme-host-port` of an address, or a name that begins with `DEMO`. Each
+            value has its own file, even if the file system ignores case.
+        folder: The folder of the journals; None for `journal_folder()`.
     """
     plain = unicodedata.normalize("NFKD", cluster).lower()
     name = _UNSAFE.sub("-", plain).strip("-.")[:_MAX_NAME_LENGTH]

@@ -49,10 +49,17 @@ _IS_AFTER_HOLE: Final = (
 
 @dataclass(frozen=True)
 class RunRow:
-    """One run of an appender.
+    """One run: an unbroken session of recording, within which times never decrease.
 
-    ended_ns:        None while it is recording, or if the program was killed
-    clock_change_ns: by how much the clock was set before it, if it began because of that
+    Attributes:
+        id: The id in the table `run`.
+        started_ns: The start, in nanoseconds since the epoch.
+        ended_ns: The end; None while recording, or if the program was killed.
+        first_seq: The number of the first observation, which retention may have deleted.
+        first_event: The number of the first event.
+        program: The version of the program that recorded the run.
+        fold: The version of the fold that derived its events.
+        clock_change_ns: By how much the clock was set, if the run began because of that.
     """
 
     id: int
@@ -67,7 +74,17 @@ class RunRow:
 
 @dataclass(frozen=True)
 class CheckpointRow:
-    """The state after observation `seq`, as the monitor encoded it."""
+    """A stored state of the cluster, from which a replay can continue.
+
+    Attributes:
+        seq: The number of the last observation that the state includes.
+        at_ns: The time of the state, in nanoseconds since the epoch.
+        run: The id of the run.
+        next_event: The number of the first event after the checkpoint.
+        fold: The version of the fold that computed the state.
+        state: The state, as the monitor encoded it.
+        samples: The encoded samples of the graphs since the previous checkpoint, not compressed.
+    """
 
     seq: int
     at_ns: int
@@ -97,7 +114,11 @@ class Extent:
 
 
 class JournalReader:
-    """Reads one file. Raises the same errors as `open_to_read`."""
+    """Reads a journal or a recording, in one thread at a time. Close it, or use it as a context manager.
+
+    The constructor raises the same errors as `open_to_read`. Methods raise `sqlite3.Error` if the file cannot be read
+    or the job is cancelled, and `DamagedError` if the contents are invalid.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -139,7 +160,14 @@ class JournalReader:
     # Chunks
 
     def chunks(self, where: str = "1", *values: object, order: str = "first_seq", limit: int = -1) -> list[ChunkHeader]:
-        """Return the headers of the chunks that meet an SQL condition, by default all, oldest first."""
+        """Return the headers of the chunks that meet an SQL condition, by default all, oldest first.
+
+        Args:
+            where: Trusted SQL about the columns of `chunk`, such as `first_seq >= ?`.
+            *values: The values for the placeholders.
+            order: Trusted SQL for ORDER BY.
+            limit: The maximum number of headers; -1 for all.
+        """
         select = f"SELECT {HEADER_COLUMNS} FROM chunk WHERE {where} ORDER BY {order} LIMIT {limit}"  # noqa: S608 - ours
         return [
             ChunkHeader(*row) for row in select_integers(self._connection, select, len(ChunkHeader._fields), *values)
@@ -161,7 +189,7 @@ class JournalReader:
         return self._last_read[1]
 
     def periodic_counts(self, chunk: ChunkHeader) -> PeriodicCounts:
-        """Return how many periodic messages a chunk has. Call it like `lines`."""
+        """Count a chunk's periodic messages by gateway and type. Call it within the header's `snapshot`."""
         return decode_counts(self._column("periodic", chunk))
 
     def _column(self, name: str, chunk: ChunkHeader) -> Any:
@@ -191,7 +219,16 @@ class JournalReader:
         return next((stored.event() for stored in self._find_events((number,))), None)
 
     def notable_events(self, where: str, *values: object, is_backwards: bool = False) -> Iterator[StoredEvent]:
-        """Yield the rows of `event` that meet an SQL condition, by number. Raises `DamagedError`."""
+        """Yield the stored events that meet an SQL condition, by number. Periodic messages are not among them.
+
+        Args:
+            where: Trusted SQL about `EVENT_COLUMNS`, such as `id >= ?`.
+            *values: The values for the placeholders.
+            is_backwards: Begin with the highest number.
+
+        Raises:
+            DamagedError: A row is invalid.
+        """
         select = f"SELECT {EVENT_COLUMNS} FROM event WHERE {where} ORDER BY id {'DESC' if is_backwards else ''}"  # noqa: S608 - ours
         characters = max_characters = 0
         for row in self._connection.execute(select, values):
@@ -222,17 +259,14 @@ class JournalReader:
         return next((observation for _seq, observation in self.observations(seq - 1, seq)), None)
 
     def observations(self, after: int = 0, until: int = LAST) -> Iterator[tuple[int, Observation]]:
-        """Yield the observations with numbers in (after, until], in order, with their numbers.
-
-        Raises `DamagedError`.
-        """
+        """Yield (number, observation) for the numbers in (after, until], in order. Raises `DamagedError`."""
         for chunk, lines, wanted in self._chunks_between(after, until):
             for seq in wanted:
                 check_cancelled()
                 yield seq, lines[seq - chunk.first_seq].observation()
 
     def observations_with_events(self, after: int, until: int) -> Iterator[tuple[int, Observation, tuple[Event, ...]]]:
-        """Yield the same as `observations`, each with the events that got their numbers at that observation."""
+        """Yield (number, observation, its new events) for the observation numbers in (after, until], in order."""
         for chunk, lines, wanted in self._chunks_between(after, until):
             firsts = [first for _seq, first, _line in numbered(lines, chunk)]
             notable = self.notable_events("id >= ? AND id < ?", chunk.first_event, chunk.end_event)
@@ -273,7 +307,10 @@ class JournalReader:
     def first_from(self, first: int, last: int, at_ns: int) -> int:
         """Return the number of the first observation from a time on, or `last` + 1 if there is none.
 
-        first, last: the first observation of a chunk, and the last one of a chunk of the same run
+        Args:
+            first: Where the search begins: the `first_seq` of a chunk.
+            last: Where the search ends: the `last_seq` of a chunk of the same run.
+            at_ns: The time, in nanoseconds since the epoch.
         """
         with self.snapshot():
             # Within a run, the time of observations never decreases.
@@ -318,13 +355,28 @@ class JournalReader:
         return replace(found, samples=inflate(found.samples))
 
     def checkpoints_around(self, run: int, since_ns: int, until_ns: int) -> tuple[list[int], bool]:
-        """Return the checkpoints of a run in a time range and one on either side, and whether there is one after it."""
+        """Find the checkpoints of a run in a time range, and one more on either side.
+
+        Args:
+            run: The id of the run.
+            since_ns: The start of the range, in nanoseconds since the epoch.
+            until_ns: The end of the range, which is excluded.
+
+        Returns:
+            The `seq` of each checkpoint in ascending order, and whether the last checkpoint is after the range.
+        """
         rows = select_integers(self._connection, "SELECT seq, at_ns FROM checkpoint WHERE run = ? ORDER BY seq", 2, run)
         first, last = (sum(at_ns < edge_ns for _seq, at_ns in rows) for edge_ns in (since_ns, until_ns))
         return [seq for seq, _at_ns in rows[max(0, first - 1) : last + 1]], last < len(rows)
 
     def samples(self, run: int, until_seq: int, limit: int) -> list[SampleRow]:
-        """Return the samples of the last checkpoints of a run until `until_seq`, at most `limit`, oldest first."""
+        """Return the encoded samples of successive checkpoints, oldest first.
+
+        Args:
+            run: The id of the run.
+            until_seq: The highest `seq` to include.
+            limit: The maximum number of checkpoints, counted back from `until_seq`.
+        """
         rows = self._connection.execute(
             f"SELECT samples, {_IS_AFTER_HOLE} FROM checkpoint "  # noqa: S608 - ours
             "WHERE run = ? AND seq <= ? ORDER BY seq DESC LIMIT ?",

@@ -58,13 +58,18 @@ _kept_bytes: Final[dict[Path, int]] = {}
 
 @dataclass(frozen=True)
 class Segment:
-    """Observations with numbers in (after_seq, until_seq].
+    """The unit of deletion: the observations from one checkpoint or start of a run to the next.
 
-    has_checkpoint: the segment begins at a checkpoint, otherwise at the start of a run
-    ends_run:       the next segment belongs to another run, which may have begun much later
-    share:          its part of all observations in the file, from 0 to 1
-    has_note:       there is a note in it or near it
-    run:            the id of its run
+    Attributes:
+        after_seq: The observation number just before the segment.
+        until_seq: The last observation number in the segment.
+        begin_ns: The start, in nanoseconds since the epoch.
+        end_ns: The time of the next checkpoint, or the start of the next run.
+        has_checkpoint: The segment begins at a checkpoint, otherwise at the start of a run.
+        ends_run: The next segment belongs to another run, which may have begun much later.
+        share: The segment's part of all observations in the file, from 0 to 1.
+        has_note: A note is in or near the segment, which protects it from deletion.
+        run: The id of the run.
     """
 
     after_seq: int
@@ -95,7 +100,11 @@ def free_bytes(folder: Path) -> int:
 class Retention:
     """Deletes the oldest data in small steps. All calls belong to the thread that owns the connection.
 
-    limits: returns the current limits; it is called in that thread each time
+    Args:
+        path: The journal.
+        limits: Returns the current limits. It is called in that thread for each check.
+        free: Returns the free disk space of a folder, in bytes.
+        now_ns: Returns the current time, in nanoseconds since the epoch.
     """
 
     def __init__(

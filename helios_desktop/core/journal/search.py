@@ -71,10 +71,13 @@ class RecordingCounts:
 
 @dataclass(frozen=True)
 class SearchPage:
-    """Matching events, oldest first, and which events were searched.
+    """One page of a search.
 
-    first, end: all events with numbers in [first, end) were searched
-    is_last:    there are no more events in the direction of the search
+    Attributes:
+        numbers: The numbers of the matching events, oldest first.
+        first: The lowest number that was searched. Pass it to `Search.older` to continue.
+        end: The number after the highest that was searched. Pass it to `Search.newer` to continue.
+        is_last: There are no more events in the direction of the search.
     """
 
     numbers: npt.NDArray[np.int64]
@@ -100,14 +103,20 @@ class Search:
     # Page by page
 
     def older(self, before: int, limit: int) -> SearchPage:
-        """Return the newest matches below `before`, at most `limit`. The page can be empty although there are more."""
+        """Return up to `limit` of the newest matches below the event number `before`.
+
+        A page can be empty although there are more matches. Continue with its `first` until `is_last`.
+        """
         with self._reader.snapshot():
             found, stopped_at = self._scan(0, before, limit, is_backwards=True)
             first = self._reader.first_event() if stopped_at is None else stopped_at.id
         return _page(found[::-1], first, before, stopped_at)
 
     def newer(self, first: int, limit: int) -> SearchPage:
-        """Return the oldest matches from `first` on, at most `limit`. The page can be empty although there are more."""
+        """Return up to `limit` of the oldest matches from the event number `first` on.
+
+        A page can be empty although there are more matches. Continue with its `end` until `is_last`.
+        """
         with self._reader.snapshot():
             found, stopped_at = self._scan(first, LAST, limit, is_backwards=False)
         end = max(first, self._end) if stopped_at is None else stopped_at.id + 1
@@ -263,9 +272,17 @@ def event_heads(
     text: str = "",
     exempt_types: Callable[[Sequence[str]], Sequence[str]] = lambda _phrase: (),
 ) -> Iterator[EventHead]:
-    """Yield the notable events in [first, end) that may have the words of `text`, without reading their texts.
+    """List the notable events that may have some words, without reading their texts.
 
-    exempt_types: given the tokens of a word, returns the types that need not have it in their stored texts
+    Args:
+        reader: The journal or recording.
+        first: The lowest event number.
+        end: The number after the highest event number.
+        text: The searched words; "" for all events.
+        exempt_types: Given the tokens of a word, returns the types that need not have the word in their stored texts.
+
+    Yields:
+        (at_ns, number, type, is_derived, node, observer) for each event.
     """
     where, values = "id >= ? AND id < ?", list[object]((first, end))
     for phrase in phrases(text):
@@ -283,8 +300,13 @@ def latest_incidents(reader: JournalReader, where: str, *values: object) -> Iter
 
     Only its last event is decoded: an incident can have thousands, and each has all that was known until then.
 
+    Args:
+        reader: The journal or recording.
+        where: Trusted SQL about the columns of `event`, such as `at_ns >= ?`.
+        *values: The values for the placeholders.
+
     Yields:
-        The numbers of its first and its last event, and that last event.
+        The numbers of the incident's first and last event, and that last event.
     """
     head = f"substr(CAST(details AS BLOB), 1, {_INCIDENT_HEAD_BYTES})"
     select = f"SELECT id, {head} FROM event WHERE id IN ({_OF_TYPES}) AND {where} ORDER BY id"  # noqa: S608 - values are bound
@@ -335,7 +357,13 @@ def _page(events: Sequence[StoredEvent], first: int, end: int, stopped_at: Store
 
 
 def next_of(search: Search, number: int, step: int) -> int | None:
-    """Return the next matching event (step 1) or the previous one (step -1), None if there is none."""
+    """Return the number of the nearest matching event in one direction; None if there is none.
+
+    Args:
+        search: The file and the filter.
+        number: The event number to start from, which is excluded.
+        step: 1 for the next match, -1 for the previous match.
+    """
     while True:
         page = search.newer(number + 1, 1) if step > 0 else search.older(number, 1)
         if len(page.numbers):
@@ -346,7 +374,14 @@ def next_of(search: Search, number: int, step: int) -> int | None:
 
 
 def latest_events(reader: JournalReader, event_filter: EventFilter, limit: int, before: int = LAST) -> list[int]:
-    """Return the numbers of the newest matching events below `before`, newest first."""
+    """Return the numbers of the newest matching events, newest first.
+
+    Args:
+        reader: The journal or recording.
+        event_filter: Selects the events.
+        limit: The maximum number of results.
+        before: Only events with a lower number are searched.
+    """
     search, found, is_last = Search(reader, event_filter), list[int](), False
     while len(found) < limit and not is_last:
         page = search.older(before, limit - len(found))

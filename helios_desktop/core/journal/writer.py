@@ -32,7 +32,12 @@ NOT_FETCHED: Final = "not fetched from the recorder yet"
 class Checkpoint:
     """The folded state after everything that was written before it.
 
-    state, samples: encoded by the monitor
+    Attributes:
+        at_ns: The time of the state, in nanoseconds since the epoch.
+        next_event: The number of the first event after the checkpoint.
+        fold: The version of the fold that computed the state.
+        state: The state, encoded by the monitor.
+        samples: The samples of the graphs since the previous checkpoint, encoded by the monitor.
     """
 
     at_ns: int
@@ -56,10 +61,12 @@ class RecordingGap:
 class NewRun:
     """Ends the run and begins another one with the checkpoint that follows.
 
-    ended_ns:         by the old clock, if it was set
-    started_ns:       by the new one
-    history_since_ns: if a gateway recorded what happened before `started_ns`, the earliest time to fetch from it
-    about:            facts for `meta` that replace the known ones
+    Attributes:
+        ended_ns: The end of the old run, by the old clock if the clock was set.
+        started_ns: The start of the new run, by the new clock.
+        first_event: The number of the new run's first event.
+        history_since_ns: If a gateway recorded what happened before `started_ns`, the earliest time to fetch from it.
+        about: Facts for `meta`, which replace those with the same keys.
     """
 
     ended_ns: int
@@ -115,10 +122,15 @@ class Writer:
         *,
         unended: str = "",
     ) -> None:
-        """Begin a run with a new fold. Its first event will have the number `first_event`, above `last_event`.
+        """Begin a run, whose state starts from scratch.
 
-        first_seq: the number of its first observation, above `last_seq`; None for the next one
-        unended:   if the previous run was killed, the reason of the gap after its last observation; "" for no gap
+        Args:
+            started_ns: The start, in nanoseconds since the epoch.
+            first_event: The number of the first event, above `last_event`.
+            program: The version of this program.
+            fold: The version of the fold that derives the events.
+            first_seq: The number of the first observation, above `last_seq`; None for the next number.
+            unended: If the previous run was killed, the reason of the gap after its last observation; "" for no gap.
         """
         first_seq = self._last_seq + 1 if first_seq is None else first_seq
         with self._connection:
@@ -132,7 +144,15 @@ class Writer:
         self._load()
 
     def resume_run(self, started_ns: int, last_seq: int) -> bool:
-        """Continue the last run of the file. Return False if that is a different run, or has other observations."""
+        """Continue the last run after the file was opened again.
+
+        Args:
+            started_ns: When the caller's run began.
+            last_seq: The number of the last observation that the caller wrote.
+
+        Returns:
+            False if the file has no run, has a later run, or ends with another observation.
+        """
         row = self._connection.execute("SELECT id, started_ns FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
         if row is None or row[1] > started_ns or self._last_seq != last_seq:
             return False

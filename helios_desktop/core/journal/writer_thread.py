@@ -216,13 +216,15 @@ class Opening(Enum):
 class RecordingStatus:
     """What is on the disk after the last batch.
 
-    problem:     why nothing can be written now, a clause like “disk full”; "" if there is no problem
-    set_aside:   the new path of a file that could not be continued, if there was one
-    had_earlier_format: that file has an earlier format; otherwise it is damaged
-    last_event:  events up to this number are on the disk
-    until_ns:    when the last observation on the disk was received
-    size_bytes:  size of the file and its log
-    started_ns:  when the run began whose observations are written
+    Attributes:
+        is_recording: Whether the file is open, and the last write worked.
+        problem: Why nothing can be written now, as a clause like “disk full”; "" if there is no problem.
+        set_aside: The new path of a file that could not be continued, if there was one.
+        last_event: Events up to this number are on the disk.
+        until_ns: When the last written observation was received; None before the first.
+        size_bytes: The size of the file and its write-ahead log.
+        started_ns: When the current run began.
+        had_earlier_format: The `set_aside` file has an earlier format. Otherwise it is damaged.
     """
 
     is_recording: bool = False
@@ -239,8 +241,11 @@ class RecordingStatus:
 class RunInfo:
     """What a journal stores about one run of an appender.
 
-    fold:  the version of the fold that derives its events
-    about: facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line)
+    Attributes:
+        started_ns: The start, in nanoseconds since the epoch.
+        program: The version of this program.
+        fold: The version of the fold that derives the events.
+        about: Facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line).
     """
 
     started_ns: int
@@ -252,7 +257,17 @@ class RunInfo:
 class WriterThread:
     """Writes one journal. `run` is the thread's function; another thread calls `stop`.
 
-    `needs_checkpoint` is true if later observations cannot be understood without a new checkpoint.
+    Args:
+        path: The journal.
+        run: What the journal stores about this run.
+        queue: Supplies the items to write.
+        retention: Deletes old data between batches.
+        connect: Opens the file, at the start and after each error.
+
+    Attributes:
+        status: What is on the disk. It is a new object after each change.
+        needs_checkpoint: Whether later observations cannot be understood without a new checkpoint.
+        interval_s: How long the first observation of a batch waits for others.
     """
 
     def __init__(
@@ -307,7 +322,7 @@ class WriterThread:
             self._lock.release()
 
     def stop(self) -> None:
-        """Write everything that waits, then end the thread."""
+        """Ask the thread to write everything that waits and then end. This call does not wait."""
         self._is_ending.set()
         self._queue.wake()
 

@@ -37,7 +37,15 @@ _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster"
 
 
 def change_text(event: Event, subject: str) -> tuple[str, str]:
-    """Return what happened to `subject`, and the rest of the sentence, without a full stop."""
+    """Describe an event in two parts, such as `node1 became leader,` and `term 5`.
+
+    Args:
+        event: The event.
+        subject: The name by which the text calls the node or server, usually `subject_of(event)`.
+
+    Returns:
+        The main part, and the less important rest or "". No full stop is added.
+    """
     what, more = _words(event, subject)
     if event.follows_gap:
         more = f"{more} {BY_THEN}"
@@ -118,7 +126,7 @@ def types_worded_with(phrase: Sequence[str]) -> list[str]:
 
 
 def change_sentence(event: Event) -> tuple[str, str]:
-    """Return `change_text` for a row of its own."""
+    """Return the main part and the rest of an event's sentence. If the rest is "", the main part is a sentence."""
     subject = subject_of(event)
     what, more = change_text(event, subject)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""

@@ -41,7 +41,15 @@ _CAUSE_TEXTS: Final = {
 
 
 class ConnectionEvent(Struct, frozen=True, gc=False):
-    """The body of `connection` and `connection_*`: the monitor's connection entered another phase."""
+    """The body of `connection` and `connection_*`: the monitor's connection entered another phase.
+
+    Attributes:
+        phase: The new phase.
+        cause: Why the phase changed.
+        detail: The error of the system or the server, or "".
+        attempt: How many attempts have failed in a row.
+        retry_at_ns: When the next attempt is due, in nanoseconds since the epoch; None if none is scheduled.
+    """
 
     phase: Phase
     cause: Cause
@@ -79,12 +87,14 @@ class Gap(Struct, frozen=True, gc=False):
 
     As the body of a `subscription` event, it is the period in which a topic is turned off.
 
-    observer: "" for all of them
-    cause:    "disconnected", "lost" or "topic_off"
-    until_ns: None while it lasts
-    topic:    None if all topics are missing
-    lost:     how many messages are missing, None if that is unknown. 0 after a reconnect means that the gateway sent
-              all of them later
+    Attributes:
+        observer: The server whose data is missing; "" for all servers.
+        cause: "disconnected", "lost" or "topic_off".
+        since_ns: The start, in nanoseconds since the epoch.
+        until_ns: The end; None while the gap lasts.
+        topic: The missing topic; None if all topics are missing.
+        lost: How many messages are missing; None if unknown. After a reconnect, 0 means that the gateway sent all of
+            them later.
     """
 
     observer: str
@@ -312,19 +322,21 @@ _CHANGES: Final = (StateChange, LeaderChange, TermChange, PeerChange, Snapshot)
 
 
 class Event(Struct, frozen=True, gc=False):
-    """One row of the timeline.
+    """Something that a server reported, or that was inferred from observations.
 
-    type:        as received; `malformed` for a frame that is not a message; otherwise one of our own types
-    at_ns:       when the observation that showed it was received: its place on the time axis
-    timestamp:   the server's own text, "" if there is none
-    observer:    the gateway that reported it
-    node:        the node that it is about, "" for the cluster or the connection
-    observation: the server's report of it, otherwise the observation that showed it, with the raw text
-    evidence:    for an inferred event, the observations that it follows from, oldest first: the last one that still
-                 showed the old state, and the one that showed the new one. For a pushed event, those that completed it
-    after_ns:    an inferred event happened after this time and until `at_ns`; None if there is no earliest time
-    completes:   the earlier event about the same change, which this one replaces
-    is_pushed:   a server reported it, perhaps after it had been inferred
+    Attributes:
+        type: The type as received; `malformed` for a frame that is not a message; otherwise one of our own types.
+        at_ns: When the observation that showed the event was received, in nanoseconds since the epoch.
+        timestamp: The server's own timestamp text; "" if there is none.
+        observer: The gateway that reported the event.
+        node: The node that the event is about; "" for the cluster or the connection.
+        body: The details, whose class depends on `type`.
+        observation: The server's report of the event, otherwise the observation that showed it, with the raw text.
+        evidence: For an inferred event, the last observation with the old state and the first with the new state,
+            oldest first. For a pushed event, the observations that completed it.
+        after_ns: An inferred event happened after this time and until `at_ns`; None if there is no earliest time.
+        completes: The earlier event about the same change, which this event replaces.
+        is_pushed: Whether a server reported the event, perhaps after it had been inferred.
     """
 
     type: str
@@ -401,7 +413,12 @@ def summary(event: Event) -> str:
 
 
 def one_line(text: str, most: int = MAX_CHARACTERS) -> str:
-    """Return a text from a server as `summary` does, with at `most` so many characters."""
+    """Make an untrusted text safe to show in one line.
+
+    Args:
+        text: Any text. Each run of spaces, control characters and direction marks becomes one space.
+        most: The maximum length of the result, including the `…` that ends a shortened text.
+    """
     text = _SPACES_AND_CONTROLS.sub(" ", text[:_MAX_SCANNED_CHARACTERS]).strip()
     return text if len(text) <= most else text[: most - 1] + "…"
 

@@ -52,7 +52,8 @@ class KeptEvents:
     To make room, the type that uses the most memory loses its oldest event, and large events count as a type of their
     own. So a flood displaces only itself, and rare events stay.
 
-    dropped_until: no event with this number or a higher one was dropped to make room
+    Attributes:
+        dropped_until: One more than the highest number that was dropped to make room; 0 if none was dropped.
     """
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:

@@ -32,17 +32,22 @@ Phrases = tuple[tuple[str, ...], ...]
 
 
 class EventFilter(Struct, frozen=True):
-    """Selects the events that match all conditions.
+    """Selects the events that match all conditions. The default selects everything, and searches ignore case.
 
-    types:        None for all
-    hidden_types: excluded even if they are in `types`
-    text:         words that must each be the beginning of a word in the row or in its raw text; "" for all events
-    hidden_text:  words of which the row must have none. Its raw text may have them
-    pattern:      a regular expression that must match the row; "" for all events. Case does not matter in either
-    severities:   None for all
-    nodes:        the nodes that events are about; observers: the gateways that reported them; None for all
-    hidden_nodes, hidden_observers: excluded in any case
-    since_ns, until_ns: the time range without its end; None if it is open
+    Attributes:
+        types: The event types to include; None for all.
+        hidden_types: Types that are excluded even if they are in `types`.
+        text: Words that must each begin a word in the row or in its raw text. Numbers and words shorter than
+            `MIN_PREFIX_LENGTH` must match a whole word.
+        severities: The severities to include; None for all.
+        nodes: The nodes that events must be about; None for all.
+        hidden_nodes: Nodes that are excluded in any case.
+        observers: The gateways whose reports are included; None for all.
+        hidden_observers: Gateways that are excluded in any case.
+        pattern: A regular expression that must occur in the row; "" for all events.
+        since_ns: The start of the time range, in nanoseconds since the epoch; None for no limit.
+        until_ns: The end of the time range, which is excluded; None for no limit.
+        hidden_text: Words of which the row must have none. Its raw text can have them.
     """
 
     types: frozenset[str] | None = None
@@ -177,12 +182,12 @@ def _compile(pattern: str) -> "regex.Pattern[str]":
 
 
 def visible_text(summary: str, event_type: str, node: str, observer: str) -> str:
-    """Return the visible text of a row without its time."""
+    """Join `summary`, `event_type`, `node` and `observer` into the `row` text that `TextMatcher.matches` searches."""
     return SEPARATOR.join((summary, event_type, node, observer))
 
 
 def matches_event(matcher: TextMatcher, event: Event) -> bool:
-    """Return whether an event in memory matches."""
+    """Return whether an event matches the words and the pattern. The filter's other conditions are not checked."""
     return matcher.is_empty or matcher.matches(
         visible_text(summary(event), event.type, event.node, event.observer), event.observation.text
     )

@@ -43,8 +43,11 @@ SEVERITY_SIGNS: Final = {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.W
 class EventType(Struct, frozen=True):
     """One type of event.
 
-    explanation: what it means and what to check, for the engineer on call; `{node}` and `{at}` are filled in
-    synonyms:    other words that people search for, in lower case and separated by spaces; never shown
+    Attributes:
+        severity: The severity of every event of this type.
+        explanation: What the event means and what to check, for the engineer on call. `{node}` and `{at}` are filled
+            in.
+        synonyms: Other words that people search for, in lower case and separated by spaces. They are never shown.
     """
 
     severity: Severity
@@ -63,11 +66,14 @@ class Subscription(Struct, frozen=True):
 class MessageType(Struct, frozen=True):
     """One type of message that a gateway sends. Each message is also an event.
 
-    names:        its values of `type`, each with its description in the AsyncAPI document
-    subscription: None if it is always sent. A topic belongs to one message type, and is on by default
-    is_periodic:  it arrives regularly, whether anything has changed or not. The journal stores no event for it
-    is_change:    it reports a change, and would report it twice if it arrived twice
-    polled:       what to request over REST from a gateway that does not push the topic
+    Attributes:
+        names: The description in the AsyncAPI document, by value of the message's `type`.
+        body: The class into which `data` is decoded.
+        event: The severity and the explanation.
+        subscription: None if the message is always sent. A topic belongs to one message type, and is on by default.
+        is_periodic: The message arrives regularly, even without a change. The journal stores no event for it.
+        is_change: The message reports a change, and would report the change twice if it arrived twice.
+        polled: What to request over REST from a gateway that does not push the topic.
     """
 
     names: dict[str, str]
@@ -391,7 +397,13 @@ def severity_of(event_type: str) -> Severity:
 
 
 def explanation(event_type: str, node: str = "", at: str = "") -> str:
-    """Return what a type means, with the node and the time `at` wherever a log should be checked."""
+    """Return a paragraph about what an event means and what to check.
+
+    Args:
+        event_type: As in `Event.type`. An unknown type gets a general text.
+        node: The node to name; "" for "the node".
+        at: The formatted time to name; "" for "that time".
+    """
     paragraph = EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).explanation
     return paragraph.format(node=node or "the node", at=at or "that time")
 

@@ -147,7 +147,10 @@ def rough_age_text(duration_ns: float) -> str:
 
 
 def length_text(since_ns: int, until_ns: int) -> str:
-    """Return the length of a period so that it fits its times in whole seconds; below a second like `duration_text`."""
+    """Return the length of a period, like `3 min 5 s`, or below a second like `40 ms`.
+
+    From one second on, both ends are truncated to whole seconds first, so that the length agrees with the times shown.
+    """
     if until_ns - since_ns < NS:
         return duration_text(until_ns - since_ns)
     return age_text((until_ns // NS - since_ns // NS) * NS)
@@ -226,15 +229,19 @@ def day_text(at_ns: int, zone: Zone) -> str:
 
 
 def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
-    """Return a time like `10:31` or `22 Nov 10:31`."""
+    """Return a time in `zone` like `10:31`, or like `22 Nov 10:31` if `with_day`."""
     day = f"{day_text(at_ns, zone)} " if with_day else ""
     return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
 
 def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
-    """Return a time like `10:31:00` or `10:31:00.123 UTC`, truncated to `digits` digits after the second (0 to 9).
+    """Return a time like `10:31:00` or `10:31:00.123 UTC`.
 
-    In the hour that occurs twice in autumn, it always has the offset: `02:15:00+01:00`.
+    Args:
+        at_ns: The time, in nanoseconds since the epoch.
+        zone: The time zone. None and the relative style are local time.
+        digits: The number of digits after the second, from 0 to 9. The rest is truncated.
+        with_zone: Append the zone. The hour that occurs twice in autumn always has the offset: `02:15:00+01:00`.
     """
     at = moment(at_ns, zone)
     fraction = f".{at_ns % NS:09d}"[: digits + 1] if digits else ""
@@ -242,18 +249,38 @@ def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = Fals
 
 
 def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
-    """Return the date and `time_text`: `2026-11-23 10:31:00`."""
+    """Return a date and a time like `2026-11-23 10:31:00`.
+
+    Args:
+        at_ns: The time, in nanoseconds since the epoch.
+        zone: The time zone. None and the relative style are local time.
+        digits: The number of digits after the second, from 0 to 9.
+        with_zone: Append the zone, such as `UTC+02:00`.
+    """
     return f"{date_text(at_ns, zone)} {time_text(at_ns, zone, digits=digits, with_zone=with_zone)}"
 
 
 def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
-    """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn."""
+    """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn.
+
+    Args:
+        at_ns: The time, in nanoseconds since the epoch.
+        zone: The time zone. None and the relative style are local time.
+        digits: The number of digits after the second, from 0 to 9.
+    """
     text = date_time_text(at_ns, zone, digits=digits, with_zone=True)
     return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
 def row_time_text(at_ns: int, now_ns: int, style: Zone, *, digits: int = 0) -> str:
-    """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age."""
+    """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age.
+
+    Args:
+        at_ns: The time, in nanoseconds since the epoch.
+        now_ns: The time that defines today, and from which an age is counted.
+        style: The time zone (None for local time), or `TimeStyle.RELATIVE` for an age.
+        digits: The number of digits after the second, for a time of today.
+    """
     if style is TimeStyle.RELATIVE:
         return age_text(now_ns - at_ns)
     if moment(at_ns, style).date() != moment(now_ns, style).date():
@@ -285,13 +312,26 @@ def count_days(zone: Zone, *times_ns: int) -> int:
 
 
 def point_text(at_ns: int, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
-    """Return a time on a graph, as exact as `step_s` needs: `10:31:00`, `22 Nov 10:31`, `02:15:00+01:00` in autumn."""
+    """Return a time on a graph: `10:31:00`, `22 Nov 10:31`, or `02:15:00+01:00` in the repeated hour in autumn.
+
+    Args:
+        at_ns: The time, in nanoseconds since the epoch.
+        zone: The time zone. None and the relative style are local time.
+        with_day: Begin with the day.
+        step_s: The resolution. From 60 on, seconds are left out; below 1, milliseconds are added.
+    """
     clock = minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
     return (f"{day_text(at_ns, zone)} " if with_day else "") + clock
 
 
 class Clock:
-    """Formats the times of one report. A `zone` of None is local time."""
+    """Formats the times of one report. Its range decides whether times need a date or a UTC offset.
+
+    Args:
+        zone: The time zone; None for local time.
+        since_ns: The start of the report, in nanoseconds since the epoch.
+        until_ns: The end of the report.
+    """
 
     def __init__(self, zone: tzinfo | None, since_ns: int, until_ns: int) -> None:
         self.zone = zone

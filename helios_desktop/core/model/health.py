@@ -53,10 +53,12 @@ LOST: Final = frozenset({Reachability.PARTITIONED, Reachability.UNREACHABLE})
 class Reason(Struct, frozen=True, gc=False):
     """One reason for the health of the cluster.
 
-    level:    HEALTHY if it shows that the cluster is healthy, or is only a note
-    about:    the member that it is about, "" for the cluster
-    evidence: the observation that shows it; None if it follows only from missing messages
-    predicate: for the state of a member, `text` without its subject, such as `does not respond to node1`
+    Attributes:
+        text: The reason as a sentence.
+        level: The health that follows from the reason; HEALTHY also for a mere note.
+        about: The member that the reason is about; "" for the cluster.
+        evidence: The observation that shows the reason; None if it follows only from missing messages.
+        predicate: For the state of a member, `text` without its subject, such as `does not respond to node1`.
     """
 
     text: str
@@ -67,7 +69,14 @@ class Reason(Struct, frozen=True, gc=False):
 
     @classmethod
     def of_member(cls, node: str, predicate: str, level: Health, evidence: Observation | None) -> Self:
-        """Return the reason for the state of a member."""
+        """Return the reason for the state of a member.
+
+        Args:
+            node: The member, which is the subject of the sentence.
+            predicate: The rest of the sentence without a full stop, such as `does not respond to node1`.
+            level: The health that follows from the reason.
+            evidence: The observation that shows the reason; None if it follows only from missing messages.
+        """
         return cls(f"{node} {predicate}.", level, node, evidence, predicate)
 
     @property
@@ -79,11 +88,15 @@ class Reason(Struct, frozen=True, gc=False):
 class MemberHealth(Struct, frozen=True, gc=False):
     """What is known about one member at present.
 
-    role:     LEADER only for the leader of the cluster; a learner stays one while it is lost
-    since_ns: since when it is lost; None if it is not, or if that is unknown
-    label:    what is wrong with it, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is
-    is_begin_seen: False if it was never seen to take part, so that it may have been lost long before `since_ns`
-    is_stopped: its process is known to have ended, and no better cause was found
+    Attributes:
+        id: The name of the member.
+        role: LEADER only for the leader of the cluster. A learner stays a learner while it is lost.
+        reachability: Whether the member takes part in the cluster.
+        reason: The evidence for that state, if any.
+        since_ns: Since when the member is lost; None if it is not lost, or the time is unknown.
+        label: What is wrong, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is.
+        is_begin_seen: False if the member was never seen to take part, and may have been lost long before `since_ns`.
+        is_stopped: Its process is known to have ended, and no better cause was found.
     """
 
     id: str
@@ -114,16 +127,22 @@ class MemberHealth(Struct, frozen=True, gc=False):
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
     """What a rule has found. The rule sets the fields up to `clues`; `Rule` adds the others.
 
-    nodes:    the members that it is about; empty for the cluster
-    text:     a sentence with the evidence
-    level:    HEALTHY for a note, and for what is already over
-    since_ns: when it began, or the time of the last report before that; None for now
-    until_ns: when the trouble ended, if it is only found afterwards
-    detail:   what was measured, in a few words; value: the number in it
-    severity: of its alert, if that does not follow from `level`
-    lingers_ns: as in `Rule`, if it depends on what was found
-    clues:    what its incident keeps as evidence; by default `text` and `evidence`
-    label:    see `MemberHealth`
+    Attributes:
+        nodes: The affected members; empty for the cluster.
+        text: A sentence with the evidence.
+        level: The health that follows; HEALTHY for a note, and for what is already over.
+        evidence: The observation that shows the trouble, if any.
+        since_ns: When the trouble began, or the time of the last report before that; None for now.
+        until_ns: When the trouble ended, if it is only found afterwards.
+        is_probable: Whether another cause would look the same.
+        detail: What was measured, in a few words.
+        value: The number in `detail`.
+        severity: The severity of the alert; None if it follows from `level`.
+        lingers_ns: As in `Rule`, if the time depends on what was found.
+        clues: What the incident keeps as evidence; by default `text` and `evidence`.
+        cause: The name of the rule.
+        headline: One line about what is wrong, and with which members.
+        label: A few words for `MemberHealth.label`.
     """
 
     nodes: tuple[str, ...] = ()
@@ -146,20 +165,25 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
 class ClusterHealth(Struct, frozen=True, gc=False):
     """What is known about the cluster at present.
 
-    headline:        one line: what, and who
-    detail:          sentences: the evidence, and what it means for writes
-    since_ns:        since when it has had this level, as far as it was observed
-    writes_text:     the verdict as a sentence, such as `No writes for 40 s.`
-    has_leader:      None if that is unknown; `leader` can be None although there is one
-    leader_since_ns: when it was elected; None if the election was not seen
-    term:            the leader's. The higher term of an isolated candidate belongs to that candidate
-    votes:           None before the members are known
-    tolerance:       how many more members can fail before writes stop; None if that is unknown
-    findings:        most important first
-    reasons:         the findings and what is known about each member: most severe first
-    blind_spot:      sentences: what the monitor cannot see although the members respond, and what helps; "" for nothing
-    is_partial:      nothing is wrong in the part of the cluster that is seen. The level is unknown, and the headline
-                     says what is known
+    Attributes:
+        level: The overall verdict.
+        headline: One line: what, and who.
+        detail: Sentences with the evidence, and what it means for writes.
+        since_ns: Since when the cluster has had this level, as far as it was observed.
+        writes: Whether the cluster applies writes.
+        writes_text: `writes` as a sentence, such as `No writes for 40 s.`
+        has_leader: Whether there is a leader; None if unknown.
+        leader: The name of the leader. It can be None although there is a leader.
+        leader_since_ns: When the leader was elected; None if the election was not seen.
+        term: The leader's term. The higher term of an isolated candidate belongs to that candidate.
+        votes: The voters and the quorum; None before the members are known.
+        tolerance: How many more members can fail before writes stop; None if unknown.
+        members: The health of each member, by name.
+        findings: What the rules have found, most important first.
+        reasons: The findings and what is known about each member, most severe first.
+        blind_spot: Sentences about what the monitor cannot see although the members respond, and what helps; or "".
+        is_partial: Nothing is wrong in the part of the cluster that is seen. The level is unknown, and the headline
+            says what is known.
     """
 
     level: Health = Health.UNKNOWN

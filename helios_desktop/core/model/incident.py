@@ -35,17 +35,18 @@ _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different dat
 class Outage(Struct, frozen=True, gc=False):
     """A time in which the cluster could not write. It is measured once, and shown the same everywhere.
 
-    began_ns:      it began between these two times
-    lasted_ns:     it certainly lasted until then
-    ended_ns:      it was over by then; None while it lasts
-    is_leaderless: there was no leader. Otherwise there was one, which committed nothing
-    is_proved:     False if it is only known for the observed members, while the others could form a quorum
-    is_begin_seen: False if it may have begun before `began_ns`, when the monitor could not see the cluster
-    had_leader:    there was a leader for seconds of it, even if it ended with an election
-    is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
-    is_unapplied:  the leader had committed many entries that waited to be applied
-    may_be_over:   its end was not seen yet, but the present reports do not show that writes are stopped
-    earlier_ns:    it can have begun this much before `began_ns`, within the uncertain end of the outage before it
+    Attributes:
+        began_ns: The earliest and the latest possible start, in nanoseconds since the epoch.
+        lasted_ns: The time until which the outage certainly lasted. This is not a duration.
+        ended_ns: The time by which the outage was over; None while it lasts.
+        is_leaderless: There was no leader. Otherwise there was a leader, which committed nothing.
+        is_proved: False if the outage is only known for the observed members, while the others could form a quorum.
+        is_begin_seen: False if the outage may have begun before `began_ns`, when the monitor could not see the cluster.
+        had_leader: There was a leader for seconds of the outage, even if it ended with an election.
+        is_refused: An alarm refused the writes. They are still committed to the log, but not applied.
+        is_unapplied: The leader had committed many entries that waited to be applied.
+        may_be_over: The end was not seen yet, but the present reports do not show that writes are stopped.
+        earlier_ns: How long before `began_ns` the outage can have begun, within the uncertain end of the previous one.
     """
 
     began_ns: tuple[int, int]
@@ -138,7 +139,7 @@ class Outage(Struct, frozen=True, gc=False):
         }
 
     def among(self, count: int) -> str:
-        """Return what follows its phrase if it is the longest of `count` outages."""
+        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`; "" if `count` is at most 1."""
         return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
 
     @property
@@ -157,7 +158,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def leaderless_effect(self) -> str:
-        """What logs prove of it. Writes can have been stopped for longer, while there was a leader."""
+        """The phrase for what logs prove, such as `there was no leader`. Writes can have been stopped for longer."""
         return f"{'there was' if self.is_proved else 'the observed members had'} no leader"
 
 
@@ -171,7 +172,13 @@ class Ending(StrEnum):
 
 
 class Votes(Struct, frozen=True, gc=False):
-    """How many of the `voters` were not lost, and how many of them a leader needs."""
+    """The votes of a cluster.
+
+    Attributes:
+        left: The number of voters that were not lost.
+        voters: The number of voting members.
+        quorum: The number of votes that a leader needs.
+    """
 
     left: int
     voters: int
@@ -179,15 +186,17 @@ class Votes(Struct, frozen=True, gc=False):
 
 
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """Something that was observed during an incident. It keeps one of each `kind` per member.
+    """Something that was observed during an incident. An incident keeps one clue of each `kind` per member.
 
-    kind:    the name of the rule that found it, with a suffix after `:` if that finds several kinds; or one of ours
-    at_ns:   since when it was so. If a rule leaves it out, it is that of the finding
-    text:    sentences in the present tense, of which the first is the gist; "" if it is only a mark
-    message: the raw message that shows it; None if it follows from missing messages
-    value:   a clue with a higher one replaces it
-    mark:    a few words in the past tense, if its time belongs in the timeline
-    graph:   the key of the graph that shows it
+    Attributes:
+        kind: The name of the rule, with a suffix after `:` if the rule finds several kinds; or a `*_CLUE` constant.
+        node: The member; "" for the cluster.
+        at_ns: Since when the clue was true. If a rule leaves it at 0, the time of the finding is used.
+        text: Sentences in the present tense, of which the first is the gist; "" if the clue is only a mark.
+        message: The raw message that shows the clue; None if it follows from missing messages.
+        value: A clue with a higher value replaces this clue.
+        mark: A few words in the past tense if the time belongs in the timeline, otherwise "".
+        graph: The key of the graph that shows the clue, or "".
     """
 
     kind: str
@@ -252,13 +261,20 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """What was wrong with one member, or with the cluster if `node` is "": the spans of a cause and of its symptoms.
 
-    cause:         the name of a rule. A recording can name a rule that this version does not have
-    since_ns:      when the fault began, or the time of the last report before that
-    until_ns:      when the fault was over; None, like `ending`, while it lasts
-    is_probable:   another cause would look the same
-    is_past:       the fault was only found afterwards, so it began at some time between `since_ns` and `until_ns`
-    is_begin_seen, is_end_seen: False if the monitor did not watch at that end, so that the fault can have been longer
-    detail:        what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in that
+    Attributes:
+        cause: The name of a rule. A recording can name a rule that this version does not have.
+        node: The affected member.
+        since_ns: When the fault began, or the time of the last report before that.
+        until_ns: When the fault was over; None while it lasts.
+        severity: How much attention the fault needs.
+        ending: Why the fault is over; None while it lasts.
+        is_probable: Another cause would look the same.
+        is_past: The fault was only found afterwards, so it began at some time between `since_ns` and `until_ns`.
+        is_begin_seen: False if the monitor did not see the start, so that the fault can have begun earlier.
+        is_end_seen: False if the monitor did not see the end, so that the fault can have been longer.
+        was_leader: Whether the member was the leader.
+        detail: What was measured, such as `p99 WAL fsync up to 480 ms`.
+        value: The number in `detail`.
     """
 
     cause: str
@@ -302,8 +318,11 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 class Title(Struct, frozen=True, gc=False):
     """The faults of an incident in one phrase, such as `n1 was stopped, then n2 was frozen`.
 
-    present: for an incident that lasts; past: for any other; timed: `past` with the duration of each part
-    has_duration: False for a mere moment, and for an outage, whose duration is a range
+    Attributes:
+        present: The phrase for an incident that lasts.
+        past: The phrase for an incident that is over.
+        timed: `past` with the duration of each part.
+        has_duration: False for a point in time, and for an outage, whose duration is a range.
     """
 
     present: str = ""
@@ -375,7 +394,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return next((fault.node for fault in self.faults if fault.node), "")
 
     def alike(self, fault: Fault) -> list[Fault]:
-        """Return the faults with the same cause that last, or are over, as that fault is."""
+        """Return the faults that have the same cause and the same status (lasting or over) as `fault`."""
         same = (other for other in self.faults if other.cause == fault.cause)
         return [other for other in same if (other.until_ns is None) == (fault.until_ns is None)]
 
@@ -450,7 +469,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
 
     def faults_of(self, node: str, since_ns: int, until_ns: int) -> list[Fault]:
-        """Return the faults that a member had within a time."""
+        """Return the faults of `node` ("" for the cluster) that overlap the range from `since_ns` to `until_ns`."""
         own = (fault for fault in self.faults if fault.node == node)
         return [fault for fault in own if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
 
@@ -510,7 +529,15 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.clauses("")[1] if outage.weight[0] else ""
 
     def clauses(self, title: str) -> tuple[str, str]:
-        """Return a form of the title with the new leader; and the longest outage if that is over, or else ""."""
+        """Return the two clauses of the incident's text.
+
+        Args:
+            title: One of the forms in `Incident.title`.
+
+        Returns:
+            The title, with who took over if that is clear; and the phrase for the longest outage. The second clause is
+            "" if there is no outage, the outage lasts, only some faults are over, or the first clause covers it.
+        """
         if len({fault.until_ns is None for fault in self.faults}) > 1:
             return title, ""  # the effects of an earlier fault would seem to be those of the present fault
         has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))

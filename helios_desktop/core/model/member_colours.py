@@ -33,7 +33,8 @@ _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 def member_colours(names: Iterable[str]) -> dict[str, MemberColour]:
     """Return the colour of each member, by sorted name. After seven members, the lines are dashed, then dotted.
 
-    names: also the members that were removed, so that the others keep their colours
+    Args:
+        names: All members, including removed members, so that the others keep their colours.
     """
     colours = cycle(MemberColour(dark, light, stroke) for stroke in _STROKES for dark, light in _COLOURS)
     return dict(zip(sorted_names(set(names)), colours, strict=False))

@@ -411,9 +411,13 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
-        """Return the mean of the latest observations; None without a finite one.
+        """Return the mean of the latest observations; None if there are none, or the mean is not finite.
 
-        These are the last `MEAN_OBSERVATIONS` of a list, or else those since the metric was `before`.
+        If the metric lists its observations, the last `MEAN_OBSERVATIONS` count. Otherwise its sum and count are used.
+
+        Args:
+            before: The previous report of this metric, whose sum and count are subtracted unless the count fell. None
+                gives the mean since the start.
         """
         latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
         total, count = sum(latest), float(len(latest))
@@ -676,11 +680,16 @@ class Malformed(Body, frozen=True, gc=False):
 class DecodedFrame(Struct, frozen=True, gc=False):
     """A text frame, whatever its dialect.
 
-    type, timestamp: as received, "" if there is none
-    boot, seq, prev: only from the demo gateway. If `prev` is not the last `seq`, messages were lost
-    unread:          paths of the parts that had a wrong type or were too large, and are left out
-    simulated:       only from the demo gateway: the cluster is a simulation
-    inferred:        only from our gateway: it inferred the message from what the nodes of a real cluster report
+    Attributes:
+        type: The message type as received; "" if there is none.
+        timestamp: The timestamp as received; "" if there is none.
+        body: The decoded `data`, or `Unknown` or `Malformed`.
+        boot: Identifies the run of the gateway. Only the demo gateway sends it, like `seq` and `prev`.
+        seq: The number of this message.
+        prev: The number of the previous message. If it is not the last received `seq`, messages were lost.
+        unread: The paths of the parts that had a wrong type or were too large, and are left out.
+        simulated: Only from the demo gateway: the cluster is a simulation.
+        inferred: Only from our gateway: it inferred the message from what the nodes of a real cluster report.
     """
 
     type: str

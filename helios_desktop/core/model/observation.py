@@ -49,11 +49,14 @@ class Kind(StrEnum):
 class Observation(Struct, frozen=True, gc=False):
     """A text that was received from a gateway, or sent to it.
 
-    observer:    the name of the gateway's session: the node in `?node=`, otherwise host:port
-    epoch:       the number of the connection, from 1 on; 0 before the first
-    received_ns: wall clock, nanoseconds since the Unix epoch; never falls within one recording session
-    source:      for a REST response, the method, path and query, without any secret; for a log, `file:line`
-    status:      for a REST response, the HTTP status; otherwise 0
+    Attributes:
+        observer: The name of the gateway's session: the node in `?node=`, otherwise host:port; `MONITOR` for a tick.
+        epoch: The number of the connection, from 1 on; 0 before the first.
+        received_ns: Wall clock, in nanoseconds since the Unix epoch. It never falls within one recording session.
+        kind: What the text is.
+        text: The raw text, not decoded.
+        source: For a REST response, the method, path and query, without any secret; for a log, `file:line`.
+        status: For a REST response, the HTTP status; otherwise 0.
     """
 
     observer: str
@@ -194,10 +197,12 @@ class Diagnosis(StrEnum):
 class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
 
-    options:      by their names without dashes. Files are only named
-    host:         the machine from which the monitor reaches the server, as ssh knows it; "" for this one
-    ssh_settings: what ssh needs beyond its configuration of that host
-    is_own_host:  the server runs on that host
+    Attributes:
+        options: The tool's options, by their names without dashes. Files are only named.
+        host: The machine from which the monitor reaches the server, as ssh knows it; "" for this machine.
+        needs_sudo: Whether the tool must be run with sudo.
+        ssh_settings: What ssh needs beyond its configuration of `host`.
+        is_own_host: Whether the server runs on `host`.
     """
 
     options: Mapping[str, str] = MappingProxyType({})
@@ -210,16 +215,19 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     """The text of a CONNECTION observation.
 
-    detail:              the error of the system or the server, without secrets
-    attempt:             how many attempts have failed in a row
-    retry_at_ns:         when the next attempt starts, in backoff
-    token_expires_at_ns: when the present token expires
-    login_path:          where the last login worked; "" before the first
-    source:              the name of the source in the registry; "" keeps the known one, which is at first Helios
-    node:                the member for which a member list has named this address, until a server has responded there
-    slowdown:            the session polls this many times less often than usual. It only counts with a `source`
-    tool:                as of the last connection that worked. It only counts with a `source`
-    diagnosis:           recordings of 0.2.0 have none
+    Attributes:
+        phase: The new phase.
+        cause: Why the phase changed.
+        detail: The error of the system or the server, without secrets.
+        attempt: How many attempts have failed in a row.
+        retry_at_ns: When the next attempt starts, in backoff.
+        token_expires_at_ns: When the present token expires.
+        login_path: The path at which the last login worked; "" before the first login.
+        source: The name of the source in the registry; "" keeps the known source, which is at first Helios.
+        node: The member for which a member list has named this address, until a server has responded there.
+        slowdown: The session polls this many times less often than usual. It is ignored without a `source`.
+        tool: The access as of the last connection that worked. It is ignored without a `source`.
+        diagnosis: What exactly is wrong, if known. Recordings of 0.2.0 have none.
     """
 
     phase: Phase
@@ -241,12 +249,19 @@ _encode = msgspec.json.Encoder().encode
 
 
 def connection_observation(observer: str, epoch: int, received_ns: int, change: ConnectionChange) -> Observation:
-    """Return an observation of a changed connection."""
+    """Return an observation of a changed connection.
+
+    Args:
+        observer: The name of the session, as in `Observation`.
+        epoch: The number of the connection, from 1 on; 0 before the first.
+        received_ns: The time of the change, in nanoseconds since the Unix epoch.
+        change: Becomes the text of the observation, as JSON.
+    """
     return Observation(observer, epoch, received_ns, Kind.CONNECTION, _encode(change).decode())
 
 
 def connection_change(observation: Observation) -> ConnectionChange:
-    """Decode a CONNECTION observation. Raises `msgspec.ValidationError` for another kind."""
+    """Decode a CONNECTION observation. Raises `msgspec.DecodeError` if its text is not a `ConnectionChange`."""
     return _decode_connection_change(observation.text)
 
 
@@ -272,7 +287,9 @@ _decode_clock_change = msgspec.json.Decoder(ClockChange).decode
 def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
     """Return the observation that a second has passed. It is recorded, so that a replay shows the same timeouts.
 
-    clock_change: how the clock was corrected since the last tick; `at_ns` is the time after it
+    Args:
+        at_ns: The current time in nanoseconds since the epoch, after any correction of the clock.
+        clock_change: How the clock was corrected since the last tick; None if it was not.
     """
     return Observation(MONITOR, 0, at_ns, Kind.TICK, "" if clock_change is None else _encode(clock_change).decode())
 
@@ -283,9 +300,14 @@ def clock_change(observation: Observation) -> ClockChange | None:
 
 
 def as_quoted(observation: Observation, names: Mapping[str, str]) -> Observation:
-    """Return the observation with only what the server said. For `names`, see `log_line_text`.
+    """Return an observation with only what the server said.
 
-    The observation of a log line also has our conclusion, and the time of that: the line of a restart can show a stop.
+    The observation of a log line also has our conclusion, and the time of the conclusion: the line of a restart can
+    show an earlier stop. The result has the line's own text and time instead.
+
+    Args:
+        observation: Any observation. Only a log line is changed.
+        names: The names of the members by hexadecimal id, as for `log_line_text`.
     """
     if observation.kind is not Kind.LOG:
         return observation
@@ -305,7 +327,9 @@ def _log_fields(observation: Observation) -> dict[str, object]:
 def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
     """Return the message of a log line and its first fields, on one line; "" for any other observation.
 
-    names: of the members, by id. Each follows its id in brackets
+    Args:
+        observation: An observation of `Kind.LOG`.
+        names: The names of the members by hexadecimal id. Each name is added after its id, in brackets.
     """
     line = _log_fields(observation)
     fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))

@@ -89,31 +89,33 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 class Capabilities(Struct, frozen=True, gc=False):
     """What a server is able to report. The rest of the program asks this, and never which source it is.
 
-    server:             what messages call it: "member", or "server" for a gateway, a recorder or the demo server
-    is_own_process:     the server is the member itself, so that they run and stop together
-    has_hindsight:      it reads logs of the past. It reports each change at its true time, and proves all faults and
-                        outages itself, as conditions. There is a tick only after a change
-    has_connection:     its reports arrive over a connection, which can fail and has statistics
-    lists_servers:      its member list has the addresses of the other servers, so the user needs to name only one
-    detects_freeze:     a process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's
-    status_period_ns:   how often a status arrives
-    contact_timeout_ns: a peer that has been silent for this long is lost
-    slowdown:           it is polled this many times less often than usual. The two times above include that
-    has_topics:         it pushes messages, to whose topics the user can subscribe. Otherwise it only responds
-    pushes_changes:     it reports role changes, snapshots and metrics when they happen, and only then
-    names_leader:       a follower reports which member leads
-    reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. It may just vote for another
-    reports_latency:    a leader reports the latency of its RPCs
-    reports_replication: it reports indices and contacts, from which lag, links, writes and their graphs follow
-    reports_measurements: a `Measurement` is to be expected, which shows pending writes and broken links
-    numbers_messages:   lost messages are counted, and not estimated
-    commits_with_half:  a leader takes half of an even number of members for a majority
-    restarts_log:       its log begins at 1 again after a snapshot, while its commit index stays
-    spreads_membership: False if a change of membership stays on the member that was asked to make it
-    dialect:            the variant of its protocol, only to be shown
-    without_metrics:    what cannot be seen if a member serves no metrics; "" if it has none anyway
-    tool:               how the cluster's own command line tool reaches it; None if that is unknown
-    layout:             how its process is run, in the source's own terms; "" if that is unknown
+    Attributes:
+        server: The noun in messages: "member", or "server" for a gateway, a recorder or the demo server.
+        is_own_process: The server is the member itself, so that they run and stop together.
+        has_hindsight: The source reads logs of the past. It reports each change at its true time, and proves all faults
+            and outages itself, as conditions. There is a tick only after a change.
+        has_connection: Reports arrive over a connection, which can fail and has statistics.
+        lists_servers: The member list has the addresses of the other servers, so the user needs to name only one.
+        detects_freeze: A process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's.
+        status_period_ns: The time between two statuses.
+        contact_timeout_ns: A peer that has been silent for this long is lost.
+        slowdown: The server is polled this many times less often than usual. The two times above include the factor.
+        has_topics: The server pushes messages, to whose topics the user can subscribe. Otherwise it only responds.
+        pushes_changes: Role changes, snapshots and metrics are reported when they happen, and only then.
+        names_leader: A follower reports which member leads.
+        reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. That voter may just be
+            voting for another member.
+        reports_latency: A leader reports the latency of its RPCs.
+        reports_replication: Indices and contacts are reported, from which lag, links, writes and their graphs follow.
+        reports_measurements: A `Measurement` is to be expected, which shows pending writes and broken links.
+        numbers_messages: Messages are numbered, so that lost messages are counted and not estimated.
+        commits_with_half: A leader takes half of an even number of members for a majority.
+        restarts_log: The log begins at 1 again after a snapshot, while the commit index stays.
+        spreads_membership: False if a change of membership stays on the member that was asked to make it.
+        dialect: The variant of the protocol, only for display.
+        without_metrics: What cannot be seen if a member serves no metrics; "" if the source has no metrics anyway.
+        tool: How the cluster's own command line tool reaches the server; None if unknown.
+        layout: How the process is run, in the source's own terms; "" if unknown.
     """
 
     server: str = "server"
@@ -149,8 +151,12 @@ class Capabilities(Struct, frozen=True, gc=False):
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
     """A member in the member list of a server.
 
-    member_id:  the id that the cluster's own tools need, if it has another one than `id`. It survives a renaming
-    is_started: False if it was added, but has never run. It already counts for the quorum
+    Attributes:
+        id: The name by which this program knows the member.
+        address: The listed address; "" if unknown.
+        member_id: The id that the cluster's own tools need, if it differs from `id`. It survives a renaming.
+        is_learner: Whether the member has no vote; None if unknown.
+        is_started: False if the member was added, but has never run. It already counts for the quorum.
     """
 
     id: str
@@ -163,8 +169,9 @@ class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
 class Alarm(Struct, frozen=True, gc=False):
     """An alarm that a cluster has raised, and keeps until someone disarms it.
 
-    kind: "no_space" or "corrupt"; both refuse writes
-    node: the member that raised it; "" if that is unknown
+    Attributes:
+        kind: "no_space" or "corrupt". Both refuse writes.
+        node: The member that raised the alarm; "" if unknown.
     """
 
     kind: str
@@ -172,15 +179,23 @@ class Alarm(Struct, frozen=True, gc=False):
 
 
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's position in Raft.
+    """A member's position in Raft. None means unknown.
 
-    after_ns, at_ns: it was true at some time between these two: the request, and the response
-    leader:          the leader that it names
-    has_leader:      whether it knows a leader; None if it does not say
-    log_end:         the index of the last entry in its log
-    revision:        the revision of its data, which only writes raise. A restore keeps it
-    match_indices:   from a leader: how far the log of each peer is known to match
-    delay_ms:        how much longer the response took than the network explains; None if it was not requested
+    Attributes:
+        after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
+        at_ns: The time of the response.
+        role: The member's own view of its role.
+        term: The member's current term.
+        leader: The leader that the member names.
+        has_leader: Whether the member knows a leader.
+        commit_index: The index of the last entry that the member knows to be committed.
+        applied_index: The index of the last applied entry.
+        log_end: The index of the last entry in the member's log.
+        revision: The revision of the data, which only writes raise. A restore keeps it.
+        match_indices: From a leader: by peer, the index up to which the peer's log is known to match.
+        alarms: The active alarms.
+        delay_ms: How much longer the response took than the network explains; None if the status was not requested.
+        version: The version of the member's software; "" if unknown.
     """
 
     after_ns: int
@@ -217,10 +232,14 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
-    """The requests of a member to one peer since its start, as reported at `at_ns`.
+    """The requests of a member to one peer since the member started.
 
-    typical_ms: how long the peer has lately needed for `append_entries`
-    fastest_ms: its best known time for any request
+    Attributes:
+        at_ns: The time of the report.
+        answered: The number of requests that got a response.
+        failed: The number of requests that failed.
+        typical_ms: How long the peer has lately needed for `append_entries`.
+        fastest_ms: The peer's best known time for any request.
     """
 
     at_ns: int
@@ -233,11 +252,13 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     """What a member reports about the messages from a peer from which it expects some.
 
-    contact_ns: a message arrived at this time or later; None if none is known
-    quiet_ns:   none has arrived since this time; None if that is unknown
-    is_failing: its last requests have failed
-    counts:     from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
-    errors:     how many requests have failed in a row; refused_ns: when a report last had new refusals among them
+    Attributes:
+        contact_ns: A message arrived at this time or later; None if no message is known.
+        quiet_ns: No message has arrived since this time; None if unknown.
+        is_failing: The member's last requests to the peer have failed.
+        counts: From a leader: the last `KEPT_COUNTS` reports without a gap, oldest first.
+        errors: How many requests have failed in a row.
+        refused_ns: When a report last had new refusals among these errors.
     """
 
     contact_ns: int | None = None
@@ -251,8 +272,11 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 class DiskWrites(Struct, frozen=True, gc=False):
     """How long the writes of one kind took.
 
-    slow:           how many of them took so long that they disturb the cluster
-    recommended_ms: the 99th percentile should be below this, according to the documentation of the source
+    Attributes:
+        name: The kind of write.
+        stats: The count and the latencies.
+        slow: How many writes took so long that they disturb the cluster.
+        recommended_ms: The limit for the 99th percentile, according to the documentation of the source.
     """
 
     name: Text
@@ -262,27 +286,46 @@ class DiskWrites(Struct, frozen=True, gc=False):
 
 
 class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's own metrics at `at_ns`. The counts are those since `since_ns`, and 0 if that is None.
+    """A member's own metrics. None means unknown.
 
-    delay_ms:        how much longer the response took than the network explains
-    pending, failed: its clients' writes that wait to be applied, and those that failed
-    syncs, sync_ms:  how often it synced its log to the disk, and how long that took on average
-    sent_bytes:      Raft messages to its peers, without what only keeps the links open
-    links:           at most so many links to peers worked during the whole time since `links_since_ns`
-    size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
-    used_bytes:      the part of it that has data. New data fills the rest first
-    round_trips_ms:  by name, to the peers that responded, if it published a new value
-    snapshot_ms:     how long it took to save a snapshot, on average; None if it saved none
-    memory_bytes:    the resident memory of its process, with the parts of the database that are mapped
-    open_files:      its open files and connections, of which it can have `max_open_files`
-    keys:            how many exist now, without their old versions
-    watchers:        those of its own clients; slow_watchers: those of them that are behind
-    compact_revision: up to which the history is compacted, or is being compacted; 0 if it never was
-    compaction_steps: the batches in which it deleted old versions. They blocked writes for `compaction_ms` in all
-    compactions:     how many it finished; index_pause_ms: how long those took that it finished in its index
-    puts, put_bytes: the keys that were written through any member, and their size with their values
-    client_bytes:    what it sent to clients: the responses to `reads`, `watch_responses` with `watch_events`, and
-                     `backup_parts`, among others
+    Attributes:
+        at_ns: The time of the measurement.
+        since_ns: The start of the interval that the counts cover. If it is None, the counts are 0.
+        delay_ms: How much longer the response took than the network explains.
+        pending: The writes of the member's clients that wait to be applied.
+        failed: The writes of the member's clients that failed.
+        syncs: How often the log was synced to the disk.
+        sync_ms: How long a sync took on average.
+        writes: The latencies of each kind of disk write.
+        late_heartbeats: The heartbeats that the member sent late.
+        sent_bytes: The size of the Raft messages to peers, without what only keeps the links open.
+        links: At most this many links to peers worked during the whole time since `links_since_ns`.
+        links_since_ns: The start of the interval that `links` covers.
+        size_bytes: The size of the database file.
+        used_bytes: The part of the file that has data. New data fills the rest first.
+        quota_bytes: The size beyond which the file cannot grow.
+        is_defragmenting: Whether the database is being defragmented.
+        is_receiving_snapshot: Whether the member is receiving a snapshot.
+        round_trips_ms: (name, round trip) for each peer that responded, if the member published a new value.
+        snapshot_ms: How long saving a snapshot took on average; None if no snapshot was saved.
+        memory_bytes: The resident memory of the process, with the parts of the database that are mapped.
+        open_files: The number of open files and connections.
+        max_open_files: The limit for `open_files`.
+        keys: How many keys exist now, without their old versions.
+        watchers: The watchers of the member's own clients.
+        slow_watchers: How many of these watchers are behind.
+        compact_revision: The revision up to which the history is compacted, or is being compacted; 0 for never.
+        compaction_steps: The number of batches in which old versions were deleted.
+        compaction_ms: How long these batches blocked writes in all.
+        compactions: The number of finished compactions.
+        index_pause_ms: How long the finished compactions of the index took.
+        puts: The number of keys that were written through any member.
+        put_bytes: The size of these keys with their values.
+        client_bytes: The size of all that was sent to clients, including reads, watches and backups.
+        reads: The number of reads by clients.
+        watch_responses: The number of responses sent to watchers.
+        watch_events: The number of events in these responses.
+        backup_parts: The number of parts of backups sent to clients.
     """
 
     at_ns: int
@@ -345,9 +388,11 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
 class PeerRoundTrip(Struct, frozen=True, gc=False):
     """The average round trip to a peer, as a member has measured it.
 
-    before_ms: the value before, about 30 s earlier; 0 if that is unknown
-    usual_ms:  it has been at most this at some time since the member started
-    first_ns:  when the first value for this peer arrived
+    Attributes:
+        ms: The latest value.
+        before_ms: The previous value, about 30 s earlier; 0 if unknown.
+        usual_ms: The round trip was at most this long at some time since the member started.
+        first_ns: When the first value for this peer arrived.
     """
 
     ms: float
@@ -368,8 +413,11 @@ class Certificate(Struct, frozen=True, gc=False):
 class DataHash(Struct, frozen=True, gc=False):
     """The hash of all data of a member, from its last compaction up to a revision.
 
-    compact_revision: the revision of the last compaction. Hashes are only comparable if it is the same
-    comparison:       the same number for the hashes that were requested together, and higher for later ones
+    Attributes:
+        hash: The hash as the member reported it.
+        revision: The last revision that the hash covers.
+        compact_revision: The revision of the last compaction. Hashes are only comparable if it is the same.
+        comparison: The same number for the hashes that were requested together, and higher for later requests.
     """
 
     hash: Text
@@ -389,19 +437,21 @@ class Restart(Struct, frozen=True, gc=False):
 class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """What a source has itself proved, from something that no rule reads. It holds until the source takes it back.
 
-    cause:    the name of a rule, which has the sentences and the advice for it
-    nodes:    the members that it is about; none for the cluster
-    text:     a sentence with the evidence, in the present tense
-    evidence: the observations that show it, the best one first
-    since_ns: when it began; None if that is unknown
-    severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost
-    detail:   what was measured, in a few words; value: the number in it
+    `variant`, `is_lost` and `outage` are only for a source with `Capabilities.has_hindsight`.
 
-    Only with `Capabilities.has_hindsight`:
-
-    variant:  a key of the rule's `variants`; "" for its usual texts
-    is_lost:  its members take no part in the cluster
-    outage:   the whole time without writes that it is about, also while that lasts
+    Attributes:
+        cause: The name of the rule that has the sentences and the advice.
+        nodes: The affected members; empty for the cluster.
+        text: A sentence with the evidence, in the present tense.
+        evidence: The observations that show the condition, best first.
+        since_ns: When the condition began; None if unknown.
+        is_probable: Another cause would look the same.
+        severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost.
+        detail: What was measured, in a few words.
+        value: The number in `detail`.
+        variant: A key of the rule's `variants`; "" for the usual texts.
+        is_lost: The members take no part in the cluster.
+        outage: The whole time without writes that the condition is about, also while that time lasts.
     """
 
     cause: str
@@ -421,27 +471,36 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
 class MemberReport(Struct, frozen=True, gc=False):
     """Everything that one server has reported about its member. A part that did not change stays the same object.
 
-    node:         the member's id; None until it is known, which can be before the first status
-    status:       the last one; statuses: the last `KEPT_STATUSES` of this process, oldest first, with that one
-    role, term:   the latest known, from a status or a pushed change, each with the observation that showed it first.
-                  `term` is None after a change of the role that did not name its term
-    stopped:      the server reports that the member is stopped, and has sent no status since
-    timed_out:    the last request for a status timed out although the server responds to others, and none came since
-    members:      its member list, sorted by id, with the observation that showed it first on this connection. It has
-                  the member itself, unless the member does not list itself
-    lists_itself_twice: another member in its list has the same id
-    hides_members: the server or a proxy does not pass on the list, so `members` has only those that have responded
-    contacts:     by peer. A report from before its present role does not count
-    measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
-    trend:        its usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour
-    round_trips:  the latest of this process to each peer, by its `ListedMember.member_id`
-    started_ns:   when the process started, with the last observation that showed its uptime
-    restart:      the last restart that was seen
-    latency:      of its RPCs, as a leader or candidate
-    metrics:      the latest value of each custom metric
-    data_hashes:  its hashes from the last data comparisons, oldest first
-    conditions:   what the source has itself proved. They count even if the member does not report
-    lacks_ssh_session: sshd has refused the session for its metrics, and none came since
+    Attributes:
+        node: The member's id; None until it is known, which can be before the first status.
+        cluster_id: The id of the member's cluster; "" if unknown.
+        status: The last status.
+        statuses: The last `KEPT_STATUSES` statuses of this process, oldest first, including `status`.
+        role: The latest role, from a status or a pushed change, with the observation that showed it first.
+        term: The latest term, likewise; None after a change of role that did not name its term.
+        stopped: The server's report that the member is stopped; None once a status follows.
+        timed_out: The last status request, if it timed out although the server responds to other requests; None once a
+            status follows.
+        members: The member list, sorted by id, with the observation that showed it first on this connection. It
+            includes the member itself, unless the member does not list itself.
+        lists_itself_twice: Another member in the list has the same id.
+        hides_members: The server or a proxy does not pass on the list, so `members` has only those that have responded.
+        contacts: The contact with each peer, by peer. A report from before the present role does not count.
+        measurements: The last `KEPT_MEASUREMENTS` measurements of this process, oldest first.
+        measured: The observation of the last measurement.
+        trend: The usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour.
+        round_trips: The latest round trip of this process to each peer, by `ListedMember.member_id`.
+        started_ns: When the process started, with the last observation that showed its uptime.
+        restart: The last restart that was seen.
+        latency: The latency of the member's RPCs, as a leader or candidate.
+        uptime: The last reported uptime.
+        uptime_history: The last reported runs of the process.
+        snapshot: The latest snapshot.
+        metrics: The latest value of each custom metric.
+        certificate: The TLS certificate of the server.
+        data_hashes: The hashes from the last data comparisons, oldest first.
+        conditions: What the source has itself proved. Conditions count even if the member does not report.
+        lacks_ssh_session: sshd has refused the session for the metrics, and no metrics have arrived since.
     """
 
     node: str | None = None
@@ -500,7 +559,10 @@ class MemberReport(Struct, frozen=True, gc=False):
 
 
 def with_status(report: MemberReport, status: MemberStatus, observation: Observation) -> MemberReport:
-    """Return the report with a new status, and with its role and term."""
+    """Return a copy of `report` with the `status` that `observation` reported.
+
+    The role, the term and the history of statuses are updated, and `stopped` and `timed_out` are cleared.
+    """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
     is_same_term = status.term is None or status.term == report.present_term
     return replace(
@@ -515,7 +577,7 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
 
 
 def with_measurement(report: MemberReport, measurement: Measurement, observation: Observation) -> MemberReport:
-    """Return the report with a new measurement, and with its trend."""
+    """Return a copy of `report` with the `measurement` that `observation` reported, and with an updated trend."""
     trend, at_ns = report.trend, measurement.at_ns
     if not trend or at_ns - trend[-1].at_ns >= _FINE_TREND_PERIOD_NS:
         kept: list[Usage] = []

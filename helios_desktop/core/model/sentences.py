@@ -15,7 +15,7 @@ def capitalized(phrase: str, *names: str) -> str:
 
 
 def as_sentence(phrase: str, *names: str) -> str:
-    """Return a phrase `capitalized`, and with a full stop."""
+    """Append a full stop, and capitalise the phrase unless it begins with one of the `names`, such as `node1`."""
     return f"{capitalized(phrase, *names)}."
 
 
@@ -38,7 +38,7 @@ def names_text(names: Sequence[str], conjunction: str = "and") -> str:
 
 
 def members_text(names: Sequence[str], conjunction: str = "and") -> str:
-    """Return the names of members, or of the first ones if there are too many for a sentence."""
+    """Return up to four names like `names_text`, and more names like `node1, node2, node3 and 2 more`."""
     return names_text(
         names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"],
         conjunction,

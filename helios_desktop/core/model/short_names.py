@@ -16,7 +16,11 @@ _NUMERIC_END: Final = re.compile(r"\.\d+(:\d+)?$")
 class ShortNames:
     """The names of the members of one cluster, without the domain that all of them share.
 
-    domain: what is dropped, such as `eu-west-1.compute.internal`; "" if they share none
+    Args:
+        names: The full names of all members.
+
+    Attributes:
+        domain: What is dropped, such as `eu-west-1.compute.internal`; "" if the names share no domain.
     """
 
     def __init__(self, names: frozenset[str]) -> None:

@@ -50,7 +50,7 @@ def parse_unix(unix_s: int | None) -> int | None:
 
 
 def format_timestamp(at_ns: int, digits: int = 9) -> str:
-    """Return the time in UTC, with `digits` digits after the second (0 to 9, truncated)."""
+    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second."""
     seconds, fraction = divmod(at_ns, NS)
     # Not `fromtimestamp`, which ends in the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
@@ -80,9 +80,12 @@ _PLAIN_NUMBER = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
 
 @lru_cache(maxsize=64)  # each text is parsed several times: for its own message, and to compare it with the next one
 def parse_duration(text: str) -> int | None:
-    """Return nanoseconds, truncated; None if the text is not a duration, or too long for Go's int64.
+    """Parse a Go duration such as `1m20.5s` or `1d4h`.
 
     A number without a unit is in nanoseconds, like a `time.Duration` in JSON.
+
+    Returns:
+        Nanoseconds, truncated; None if the text is not a duration, or too long for Go's int64.
     """
     usual = _WHOLE_UNITS.match(text)
     if usual is not None and text:

@@ -23,7 +23,7 @@ _ROW_BYTES: Final = 400
 
 
 class Allowance:
-    """An amount that can be spent in each minute."""
+    """A rate limit: `per_minute` units, such as bytes or connections, per fixed window of one minute."""
 
     def __init__(self, per_minute: int) -> None:
         self.per_minute = per_minute
@@ -31,7 +31,7 @@ class Allowance:
         self._spent = 0
 
     def spend(self, amount: int, now_ns: int) -> bool:
-        """Count an amount. Return whether this minute is still within the allowance."""
+        """Count an amount, even beyond the limit. Return whether this minute is still within the allowance."""
         if now_ns - self._since_ns >= MINUTE_NS:
             self._since_ns, self._spent = now_ns, 0
         self._spent += amount
@@ -39,7 +39,7 @@ class Allowance:
 
     @property
     def is_exceeded(self) -> bool:
-        """Whether too much was spent in the last minute in which anything was."""
+        """Whether the last call of `spend` was over the limit. The passing of time alone does not reset this."""
         return self._spent > self.per_minute
 
     @property

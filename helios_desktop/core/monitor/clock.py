@@ -36,7 +36,10 @@ T = TypeVar("T")
 
 
 def shifted(value: T, by_ns: int) -> T:
-    """Return a copy of a state, or of any part of it, with every time moved by `by_ns`."""
+    """Return a copy of a state, or of any part of it, with every time moved by `by_ns`.
+
+    Times are the struct fields whose names end in `_ns`, except `DURATIONS`. A time of 0 means "never", and stays 0.
+    """
     return _shifted(value, by_ns)  # type: ignore[no-any-return]
 
 
@@ -66,8 +69,13 @@ def _field(name: str, value: Any, by_ns: int) -> Any:
 class Clock:
     """This machine's time, derived from a clock that is never set, so that it jumps only when a monitor decides so.
 
-    shift_ns:    what is added to the steady clock
-    min_time_ns: no observation gets an earlier time, since time never goes back within a run
+    Args:
+        steady_ns: Returns epoch nanoseconds, and never jumps; see `make_clock`.
+        wall_ns: Returns the system's time in epoch nanoseconds.
+
+    Attributes:
+        shift_ns: What is added to the steady clock.
+        min_time_ns: No observation gets an earlier time, since time never goes back within a run.
     """
 
     def __init__(self, steady_ns: Callable[[], int], wall_ns: Callable[[], int]) -> None:

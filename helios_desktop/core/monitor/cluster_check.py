@@ -34,22 +34,27 @@ _DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
 
 
 def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
-    """Keep the SSH logins of a cluster meanwhile, so that its tests and its monitor need each answer only once."""
+    """Return a context that keeps a cluster's SSH logins, so that its tests and its monitor prompt only once."""
     source = member_source() if any(address.is_ssh for address in config.addresses) else None
     return nullcontext() if source is None else source.keep_logins(config.endpoint(config.address))
 
 
 async def hand_over(logins: AsyncExitStack) -> None:
-    """Release what `keep_logins` has kept, when a monitor has had the time to find all members and take over."""
+    """Wait 15 s, so that a monitor can find all members, then close the stack that holds `keep_logins`."""
     async with logins:
         await asyncio.sleep(_HANDOVER_S)
 
 
 class ClusterCheck:
-    """One test of a cluster. `on_change` is called after each result.
+    """One connection test of all servers of a cluster. Await `run`, then read the results.
 
-    results: of the steps that ran, by server
-    state:   what a monitor saw afterwards; None if it did not come to that
+    Args:
+        config: The cluster to test.
+        on_change: Is called after each new result.
+
+    Attributes:
+        results: The results of the steps that were not skipped, by server.
+        state: What a monitor saw after the steps; None until then, or if the test is not `is_ready`.
     """
 
     def __init__(self, config: ClusterConfig, on_change: Callable[[], None] = lambda: None) -> None:

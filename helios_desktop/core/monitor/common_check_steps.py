@@ -59,7 +59,17 @@ MAX_CLOCK_SKEW_MS: Final = 1_000
 async def prepare_steps(
     endpoint: Endpoint, now_ns: Callable[[], int], *, watch_s: float, status_s: float
 ) -> AsyncIterator[Steps]:
-    """Yield how to run each step for one server, with those of its source. Their connections are closed at the end."""
+    """Prepare the steps of the connection check for one server. Leaving the context closes their connections.
+
+    Args:
+        endpoint: The server. If it has a login, its token is ignored, so that the password is tested.
+        now_ns: Returns the time in epoch nanoseconds.
+        watch_s: How long to count messages; 0 skips that step.
+        status_s: How long to wait for the first status.
+
+    Yields:
+        A coroutine function per step. Run them in the order of `check_plan`, since they share a session.
+    """
     async with AsyncExitStack() as at_end:
         if endpoint.credentials.has_login:
             # A session would use the token first, and the password would not be tested.
@@ -152,10 +162,17 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: int) -> Verdict:
 class WatchedSession:
     """A real session with one server, and what it has observed. It runs from `start` until `at_end` closes.
 
-    reached:           the phases that the connection has been in
-    failure:           why the connection failed first; None if it has not
-    has_pushed_status: a valid status arrived over the WebSocket
-    last_error:        the last error that the server pushed, or what was wrong with a message; "" for none
+    Args:
+        endpoint: The server.
+        now_ns: Returns the time in epoch nanoseconds.
+        at_end: The stack that stops the session.
+
+    Attributes:
+        state: The state after all observations so far.
+        reached: The phases that the connection has been in.
+        failure: Why the connection failed first; None if it has not.
+        has_pushed_status: A valid status arrived over the WebSocket.
+        last_error: The last error that the server pushed, or what was wrong with a message; "" for none.
     """
 
     def __init__(self, endpoint: Endpoint, now_ns: Callable[[], int], at_end: AsyncExitStack) -> None:
@@ -211,7 +228,13 @@ class WatchedSession:
 
 
 class GatewayChecks:
-    """The steps for a gateway, which pushes messages. The first step starts the session."""
+    """The check steps for a gateway, which pushes messages. Call `try_login` first, since it starts the session.
+
+    Args:
+        session: A session that has not been started.
+        status_s: How long to wait for the first status.
+        watch_s: How long to count messages; 0 skips that step.
+    """
 
     def __init__(self, session: WatchedSession, status_s: float, watch_s: float) -> None:
         self._session = session
@@ -305,7 +328,12 @@ class GatewayChecks:
 
 
 class MemberChecks:
-    """The steps for a member, which is polled. The first step starts the session."""
+    """The check steps for a member, which is polled. Call `try_status` first, since it starts the session.
+
+    Args:
+        session: A session that has not been started.
+        status_s: How long to wait for the first status.
+    """
 
     def __init__(self, session: WatchedSession, status_s: float) -> None:
         self._session = session

@@ -31,15 +31,21 @@ async def check(
     watch_s: float = WATCH_S,
     status_within_s: float = STATUS_WITHIN_S,
 ) -> AsyncGenerator[CheckResult, None]:
-    """Check one gateway of `config`. Yield the result of each step as soon as it is known.
+    """Test the connection to one server, step by step.
 
-    If a step fails, the later ones are skipped. Failures of the gateway and the network raise no exception. A
-    caller that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the
-    connection safely, which takes three seconds at most.
+    If a step fails, the later ones are skipped. Failures of the gateway and the network raise no exception. A caller
+    that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the connection
+    safely, which takes three seconds at most.
 
-    now_ns:          the wall clock; must never go back
-    watch_s:         how long to count messages after the first status
-    status_within_s: how long to wait for the first status
+    Args:
+        config: The cluster, with its credentials and TLS settings.
+        address: The server to test.
+        now_ns: Returns the time in epoch nanoseconds, and must never go back.
+        watch_s: How long to count messages after the first status; 0 skips that step.
+        status_within_s: How long to wait for the first status.
+
+    Yields:
+        One result per step of `check_plan`, as soon as it is known.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above

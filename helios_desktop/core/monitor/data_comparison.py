@@ -19,12 +19,13 @@ MAX_COMPARISONS: Final = 4
 
 @dataclass(frozen=True)
 class ComparisonResult:
-    """What the user reads, in the terminal and in the window.
+    """The result of comparing the members' data, for the terminal and the window.
 
-    compared:     None unless at least two members were compared
-    not_compared: the reason for each other member
-    differences:  a sentence for each member whose revision is too low for the entries that it has applied
-    repair_url:   the instructions for members whose data differs
+    Attributes:
+        compared: The members, grouped by equal hashes; None unless at least two members were compared.
+        not_compared: Why each other member was left out, by member name.
+        differences: A sentence for each member whose revision is too low for the entries that it has applied.
+        repair_url: The instructions for members whose data differs.
     """
 
     compared: ComparedData | None
@@ -74,9 +75,15 @@ class ComparisonResult:
 async def compare_data(
     sessions: Mapping[str, ComparingSession], get_state: Callable[[], ClusterState]
 ) -> ComparisonResult:
-    """Compare the members of these sessions, which are by member. Repeat that after a difference or a compaction.
+    """Compare the hashes of the members' data. After a difference or a compaction, compare again.
 
-    get_state: returns the state with everything that the sessions have observed so far
+    Args:
+        sessions: The session of each member, by member name.
+        get_state: Returns the state with everything that the sessions have observed so far.
+
+    Returns:
+        The last of up to `MAX_COMPARISONS` comparisons. A failed request raises nothing: its member is listed in
+        `not_compared`.
     """
     number = max(comparisons(get_state()), default=0)
     differences: dict[str, str] = {}

@@ -60,13 +60,19 @@ class FeedOwner(Protocol):
         """Stop with an error."""
 
     def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: int) -> None:
-        """Continue with another state."""
+        """Continue with another state, in a new run of the recording.
+
+        Args:
+            state: The new state.
+            series: The new data of the graphs.
+            ended_ns: When the previous run ended, by that run's clock.
+        """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
         """Adopt the state of a gateway."""
 
     def fetch_missing_history(self) -> None:
-        """Fetch what that gateway has recorded before, if that is due."""
+        """Start fetching what the relaying gateway recorded before its checkpoint, if that is due."""
 
 
 class DirectFeed:
@@ -125,7 +131,8 @@ class DirectFeed:
 class RelayedFeed:
     """Applies what a gateway observes, ticks included, by the gateway's clock. Each checkpoint begins a new feed.
 
-    is_cut_off: the connection to the gateway is lost. What happens here meanwhile is not recorded
+    Attributes:
+        is_cut_off: The connection to the gateway is lost. What happens here meanwhile is not recorded.
     """
 
     def __init__(self, owner: FeedOwner) -> None:

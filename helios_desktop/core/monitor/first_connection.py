@@ -69,9 +69,12 @@ def failure_kind(cause: Cause) -> FailureKind:
 
 @dataclass(frozen=True)
 class ConnectionFailure:
-    """A failed first connection. `summary` is for the user, and has no secrets.
+    """A failed first connection.
 
-    is_outage: the cluster may be down, so it is worth watching
+    Attributes:
+        kind: The category of the failure.
+        summary: The message for the user, without secrets. It can have one line per server.
+        is_outage: The cluster may be down, so it is worth watching.
     """
 
     kind: FailureKind
@@ -85,12 +88,15 @@ class FirstConnection:
     An outage is no reason to give up if the servers are the members themselves, or if the cluster is a known one. A
     gateway is a service in front of the cluster: if a new address of one does not work, it is probably wrong.
 
-    needs_status:   False if there is no subscription to the status, so that any message is enough
-    gateways:       how many gateways the monitor connects to
-    is_known:       the cluster is saved, or its members were found through these addresses before
-    is_established: there was a valid status; later errors do not count as a failure
-    failure:        why there is no connection; None while there may still be one
-    outage:         what was seen when all had failed once, if it is worth waiting for the cluster
+    Args:
+        needs_status: False if there is no subscription to the status, so that any message is enough.
+        gateways: How many servers the monitor connects to.
+        is_known: The cluster is saved, or its members were found through these addresses before.
+
+    Attributes:
+        failure: Why to give up; None while a connection may still succeed.
+        outage: Why all servers have failed, if the cluster is worth waiting for; otherwise None.
+        is_established: There was a valid status; later errors do not count as a failure.
     """
 
     def __init__(self, *, needs_status: bool, gateways: int = 1, is_known: bool = False) -> None:

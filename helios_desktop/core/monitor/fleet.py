@@ -27,12 +27,13 @@ ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAc
 class OpenCluster:
     """One open cluster. Only its fleet changes it.
 
-    config:   how to connect at present
-    monitor:  what to show; None at first. After an error it is no longer updated
-    message:  why there is nothing to show, or nothing new; "" if there is no problem
-    demo:     access to fault injection if this program serves the cluster
-    is_ready: set as soon as there is a monitor or a message
-    is_dead:  an error has ended its task. Opening it again starts another
+    Attributes:
+        demo: Access to fault injection if this program serves the cluster; otherwise None.
+        is_dead: An error has ended the cluster's task. Opening the cluster again starts a new task.
+        config: How to connect at present.
+        monitor: What to show; None at first. After an error it is no longer updated.
+        message: Why there is nothing to show, or nothing new; "" if there is no problem.
+        is_ready: Set as soon as there is a monitor or a message.
     """
 
     def __init__(self, config: ClusterConfig, demo: DemoAccess | None = None) -> None:
@@ -69,7 +70,12 @@ class Fleet:
 
     If a caller is cancelled while it waits, the cluster is opened or closed anyway: its window may have been closed.
 
-    refused: shared by all monitors
+    Args:
+        watch: Watches one cluster until cancelled. Each cluster runs it in a task of its own.
+        serve_demo: Serves the demo cluster for `open_demo`.
+
+    Attributes:
+        refused: The refused passwords, shared by all monitors.
     """
 
     def __init__(self, watch: Watch, serve_demo: ServeDemo) -> None:
@@ -98,7 +104,7 @@ class Fleet:
         return stop
 
     def find(self, config: ClusterConfig) -> OpenCluster | None:
-        """Return this cluster if it is open. `ClusterKey` decides."""
+        """Return the open cluster whose `ClusterKey` matches `config`, or None. The demo never matches."""
         key = key_of(config)
         same = (other for other in self._opened if other.demo is None and other.key.matches(key))
         return min(same, key=lambda other: other.config.saved_id != config.saved_id, default=None)

@@ -54,7 +54,7 @@ def key_of(config: ClusterConfig) -> ClusterKey:
 
 
 def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
-    """Return the key for addresses as a user writes them. Invalid ones are left out."""
+    """Return the key for addresses as a user writes them, without invalid ones. `saved_id` is "" if not saved."""
     places: set[str] = set()
     for text in addresses:
         with suppress(AddressError):
@@ -125,7 +125,14 @@ def find_history(histories: Iterable[History], key: ClusterKey, members: Collect
 
 
 def choose_history(key: ClusterKey, default: Path, members: Collection[str] = ()) -> History:
-    """Return the history to continue, like `find_history`, or else a new one that is named after `default`."""
+    """Return the history to continue, or else a new one. This reads journals, but creates no file.
+
+    Args:
+        key: The cluster.
+        default: The path for a new journal, in the folder that is searched. If another history has this path, a number
+            is added to the name.
+        members: If not empty, an existing history must have one of these members.
+    """
     histories = list_histories(default.parent)
     if (found := find_history(histories, key, members)) is not None:
         has_own = bool(key.owner) and any(history.key.owner == key.owner for history in histories)
@@ -143,9 +150,16 @@ def read_last_seen(path: Path) -> LastSeen | None:
 
 
 def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
-    """Delete what is older than `age_s` from the histories that are not being recorded. Call it in a thread.
+    """Delete old data from the histories that are not being recorded. Call this in a thread.
 
     As in a journal that is recorded, the date counts only once an hour of recording agrees with it (`age.py`).
+
+    A journal that cannot be changed is logged and skipped.
+
+    Args:
+        folder: The folder of the journals.
+        now_ns: The current time, in epoch nanoseconds.
+        age_s: The age above which data is deleted.
     """
     histories, spans = list_histories(folder), list[Span]()
     for history in histories:

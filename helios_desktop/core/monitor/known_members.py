@@ -36,7 +36,14 @@ _log = logging.getLogger(__name__)
 
 
 class KnownMembers:
-    """The members that have responded at other addresses than those of the configuration. It reads its file at once."""
+    """The members that have responded at addresses that are not in the configuration.
+
+    The constructor reads the file. Changes are written only while `keep_saved` runs.
+
+    Args:
+        config: The cluster. Its ID, addresses and username select the file.
+        folder: The folder of the journals. The file is in its subfolder `members`.
+    """
 
     def __init__(self, config: ClusterConfig, folder: Path) -> None:
         self._config = config

@@ -23,9 +23,19 @@ class _LoggedPast:
 async def with_logged_past(
     config: ClusterConfig, since_ns: int, tasks: Tasks, on_progress: OnProgress
 ) -> ClusterConfig:
-    """Read the logs since that time, and return the configuration with them and their remarks. Raises `FilesError`.
+    """Read the logs of a cluster's members, so that a monitor can begin with their contents.
 
-    tasks: gets the task that keeps the SSH logins for the monitor, so that the user is asked only once
+    Args:
+        config: The cluster.
+        since_ns: The time from which to read, in epoch nanoseconds.
+        tasks: Gets the task that keeps the SSH logins for the monitor, so that the user is asked only once.
+        on_progress: Is called with the bytes read, and the total or 0 if unknown. It can raise to cancel.
+
+    Returns:
+        A copy of `config` with `past` and `remarks` set. `past` is None if the logs yield no observation.
+
+    Raises:
+        FilesError: The source has no access to logs, or they cannot be read.
     """
     source = LIVE_SOURCES[config.address.source]
     if not isinstance(source, MemberSource):

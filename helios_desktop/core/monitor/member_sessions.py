@@ -64,7 +64,20 @@ class SessionOwner(Protocol):
 
 
 class MemberSessions:
-    """Starts, replaces and stops sessions. The callbacks, `phase_ns` and `refused` are those of `SessionOptions`."""
+    """Starts, replaces and stops the sessions of one monitor.
+
+    Args:
+        owner: The monitor.
+        steady_ns: Returns epoch nanoseconds, by a clock that is never set.
+        rng: The source of jitter for retries.
+        phase_ns: Sessions poll this long after each multiple of their period.
+        refused: The passwords that must not be sent again.
+        on_observation: Is called with each observation of each session.
+        on_relayed: Is called with each message of a gateway that passes on its own observations.
+
+    Attributes:
+        by_name: The current sessions, by observer name.
+    """
 
     def __init__(
         self,
@@ -181,7 +194,7 @@ class MemberSessions:
                 self._start_session(self._group, name, address, node)
 
     def fail(self, observation: Observation, error: Exception) -> bool:
-        """Restart the session whose observation has raised an exception. Return False if it is not from one."""
+        """Restart the session whose observation has raised `error`. Return False if no own session made it."""
         end = None if self._owner.is_relayed else self._session_ends.get(observation.observer)
         if end is not None and not end.done():
             end.set_result(error)
@@ -253,7 +266,7 @@ class MemberSessions:
         return LIVE_SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)
 
     def stop(self, name: str) -> None:
-        """Stop a session."""
+        """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""
         self.by_name.pop(name).stop()
         for by_session in (self._discovered, self._session_ends, self._allowances, self._opened):
             by_session.pop(name, None)
@@ -365,7 +378,13 @@ class MemberSessions:
 
 
 def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
-    """Return the state of a connection that an unexpected exception has ended, and that is retried after a pause."""
+    """Return the backoff of a connection that an unexpected exception has ended.
+
+    Args:
+        error: The exception, which is named in the detail.
+        now_ns: The current time.
+        pause_s: The time until the next attempt.
+    """
     return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
 
 

@@ -88,9 +88,23 @@ class Monitor:
 
     All methods must be called on the event loop of `run`.
 
-    config: how to connect, with the current topics. A gateway that relays can add the name and label of its cluster
-    pace:   how often its sessions poll
-    feed:   where its observations come from. The feeds replace each other
+    Args:
+        config: How to connect.
+        now_ns: Returns epoch nanoseconds by a clock that is never set (`make_clock`), for timeouts.
+        rng: The source of jitter for polls and retries.
+        appender: The open journal, which `close_recording` closes; None to record nothing.
+        refused: The refused passwords that all monitors of the program share; None not to share them.
+        wall_ns: Returns the system's time, which is checked once per second; None to use `now_ns`.
+        fetch_history: Adds to the recording what a gateway has recorded before; None to fetch nothing.
+        folder: The folder of the journals, in which discovered members are remembered; None to remember nothing.
+        last_seen: What the last run in the journal saw, if anything. Changes since then become events.
+
+    Attributes:
+        config: How to connect, with the current topics. A gateway that relays can add the name and label of its
+            cluster.
+        clock: Converts the steady time to the time that is shown and recorded.
+        pace: How often its sessions poll.
+        feed: Where its observations come from. The feeds replace each other.
     """
 
     def __init__(
@@ -106,16 +120,7 @@ class Monitor:
         folder: Path | None = None,
         last_seen: LastSeen | None = None,
     ) -> None:
-        """Prepare a monitor; `run` connects.
-
-        now_ns:        the time by a clock that is never set, for the timeouts of the connections
-        appender:      must be open; `close_recording` closes it
-        refused:       shared by all monitors of the program
-        wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
-        fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
-        folder:        that of the journals, to remember the members that are found; None to remember nothing
-        last_seen:     what the last run in the journal saw; what has changed since then gets events
-        """
+        """Prepare a monitor; `run` connects."""
         self.is_another_cluster: Callable[[ClusterState, ClusterState], bool] = lambda _before, _after: False
         """Is asked with the state before and after new reports. If true, nothing is recorded or passed on any more."""
         self._last_seen = last_seen if config.past is None else None
@@ -157,7 +162,7 @@ class Monitor:
         """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
     def now_ns(self) -> int:
-        """Return the time by this machine's clock, as of the last tick."""
+        """Return the current time in epoch nanoseconds. Corrections of the system's clock apply from the next tick."""
         return self.clock.now_ns()
 
     @property
@@ -246,7 +251,7 @@ class Monitor:
             self._journal.appender.set_overloaded(is_overloaded=throttle.level > 0)
 
     def listen(self, listener: Listener) -> Callable[[], None]:
-        """Call `listener` for each observation. Return a function that stops this."""
+        """Call `listener` with each applied observation and its events. Return a function that removes the listener."""
         self._listeners = (*self._listeners, listener)
 
         def stop() -> None:
@@ -354,12 +359,17 @@ class Monitor:
         self.feed.on_relayed(message)
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Show that nothing is known at present, because of what happened to `name`. `run` then only ticks."""
+        """Show that nothing is known about the cluster at present. A later `run` only ticks, and does not connect.
+
+        Args:
+            name: The observer to show if the state has none yet.
+            change: The connection failure, which is applied to every observer.
+        """
         self.feed = RelayedFeed(self)
         self.feed.on_observation(connection_observation(name, 0, self.now_ns(), change))
 
     def fail(self, error: Exception) -> None:
-        """Let `run` raise an error that is not one of a single session: observations were lost."""
+        """Make `run` fail with an error that affects more than one session. Raise it here if `run` is not running."""
         if self._group is None:
             raise error
         # After the first error the group shuts down, and accepts no task for another one.
@@ -454,9 +464,15 @@ class Monitor:
         ended_ns: int,
         history_since_ns: int | None = None,
     ) -> None:
-        """Continue with another state, in a new run of the recording. The other parameters are those of `NewRun`.
+        """Continue with another state and an empty event log, in a new run of the recording.
 
         Recorded events keep their times, so a log with events from before and after would not be in order.
+
+        Args:
+            state: The new state.
+            series: The new data of the graphs.
+            ended_ns: When the previous run ended, by that run's clock.
+            history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
         """
         first_event = self.log.end
         if history_since_ns is not None:

@@ -15,11 +15,16 @@ PUSH_TIMEOUT_NS: Final = 30 * NS
 
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[Body]]:
-    """Return the types of messages to poll at a gateway: those of subscribed topics that it does not push.
+    """Return the types of messages to poll at a gateway, because they are subscribed to but not pushed.
 
     A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
 
     The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
+
+    Args:
+        state: The cluster's current state.
+        observer: The gateway. The result is empty unless its connection is receiving data.
+        now_ns: The current time, by the clock of `state`.
     """
     if observer.connection.phase not in RECEIVING or observer.connection.opened_ns is None:
         return frozenset()

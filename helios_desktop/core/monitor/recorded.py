@@ -66,9 +66,15 @@ async def watch(
 ) -> None:
     """Watch a cluster and record it into `folder`, until cancelled.
 
-    on_monitor: is called with each new monitor
-    on_message: is called with a sentence if the cluster cannot be recorded
-    limits:     the retention settings; called by the thread that writes
+    Args:
+        config: The cluster.
+        folder: The folder of the journals. An existing history of the cluster is continued.
+        now_ns: Returns the system's time in epoch nanoseconds.
+        on_monitor: Is called with each new monitor: at the start, when another process releases the journal, and when
+            the addresses lead to another cluster.
+        on_message: Is called with a sentence for the user if another process is recording the cluster.
+        limits: Returns the current retention limits. The writer's thread calls it.
+        refused: The refused passwords that all monitors of the program share; None not to share them.
     """
     refused = refused or RefusedPasswords()
     if _is_own_demo(config):
@@ -184,7 +190,11 @@ async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
 def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
     """Return the path for the first journal of a cluster: by the id of a saved cluster, or else by its first address.
 
-    Each start of the demo is another cluster, so its journal is named by the present time.
+    Args:
+        config: The cluster.
+        folder: The folder of the journals.
+        now_ns: The current time in epoch nanoseconds. Only the demo needs it: each start is another cluster, so its
+            journal is named by the time.
     """
     if config.saved_id:
         return folder / f"{key_of(config).owner}{SUFFIX}"

@@ -66,7 +66,7 @@ _decode: Final = msgspec.json.Decoder(_CheckpointMessage | _ObservationsMessage)
 
 
 def read_relayed(text: str) -> Checkpoint | Sequence[Observation]:
-    """Return what is in a message: nothing in one of another type, such as a pong."""
+    """Decode a relayed message into a checkpoint or observations. Return () for a pong, or any other text."""
     try:
         return _decode(text).data
     except DECODE_ERRORS:

@@ -31,9 +31,18 @@ _log = logging.getLogger(__name__)
 
 
 async def fetch_history(journal: Path, download: Download, inserted: Callable[[], None]) -> None:
-    """Fetch what the journal lacks, while this process records it. `inserted` is called after each part.
+    """Fill the journal's `NOT_FETCHED` gaps from a gateway's recording, newest first.
 
-    Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError if the journal cannot be written.
+    Args:
+        journal: The journal that this process is recording.
+        download: Downloads one time range from the gateway.
+        inserted: Is called after each inserted part, and after each closed gap.
+
+    Raises:
+        CallError: A download failed.
+        RecordingError: A part cannot be read, or the journal has no room for it.
+        sqlite3.Error: The journal cannot be written.
+        OSError: A file cannot be written.
     """
     with TemporaryDirectory(prefix="helios-") as folder:
         while (gap := await in_thread(partial(_newest_gap, journal))) is not None:
@@ -69,9 +78,20 @@ def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:
 
 
 async def download_part(download: Download, start_ns: int, end_ns: int, path: Path) -> bool:
-    """Write one part to a new file, with retries. Return False if it has no data.
+    """Download one part of a gateway's recording, and retry after temporary failures.
 
-    Raises `CallError`, and OSError if the file cannot be written. The caller deletes what was written of it.
+    Args:
+        download: Makes one attempt.
+        start_ns: The start in epoch nanoseconds, as from `split_hours`.
+        end_ns: The exclusive end, at most `MAX_RECORDING_NS` later.
+        path: The file to write. After an error, the caller must delete it.
+
+    Returns:
+        False if nothing was recorded in that range.
+
+    Raises:
+        CallError: The failure is permanent, or the retries are used up.
+        OSError: The file cannot be written.
     """
     loop = asyncio.get_running_loop()
     deadline_s, failures = loop.time() + _MAX_WAIT_S, 0

@@ -17,7 +17,7 @@ _READ_SHARE: Final = 0.9
 
 
 def find_files(names: Sequence[str | Path]) -> tuple[Path, ...]:
-    """Return the paths. A pattern that no shell has expanded is expanded here. Raises `RecordingError`."""
+    """Return the names as paths, with `*` patterns expanded. Raises `RecordingError` if a pattern matches nothing."""
     paths: list[Path] = []
     for name in map(str, names):
         if "*" not in name or os.path.lexists(name):
@@ -30,7 +30,11 @@ def find_files(names: Sequence[str | Path]) -> tuple[Path, ...]:
 
 
 def only_recording(paths: Sequence[Path]) -> Path | None:
-    """Return the recording if that is what was named; None for logs. Raises `RecordingError` for a mix."""
+    """Return the path if `paths` is a single recording or a single missing file; None if they are logs.
+
+    Raises:
+        RecordingError: There are several recordings, or a recording together with logs.
+    """
     recordings = [path for path in paths if path.suffix == RECORDING_SUFFIX or is_database(path)]
     if not recordings:
         is_missing = len(paths) == 1 and paths[0] != STANDARD_INPUT and not os.path.lexists(paths[0])
@@ -43,9 +47,17 @@ def only_recording(paths: Sequence[Path]) -> Path | None:
 
 
 def as_recording(paths: Sequence[Path], scratch: Path, progress: Progress, is_cancelled: IsCancelled) -> Path:
-    """Return the recording that was named, or make one from the logs in a private folder within `scratch`.
+    """Return the path of the recording that was named, or of a temporary one made from logs. This blocks.
 
-    This blocks. The progress stays 0 while the size is unknown. Raises `RecordingError` and `CancelledError`.
+    Args:
+        paths: One recording; or log files, folders and archives, with `-` for standard input.
+        scratch: An existing folder, which gets a private subfolder with the new recording. The caller deletes it.
+        progress: Is called with the share that is done, from 0 to 0.9. It stays 0 while the size is unknown.
+        is_cancelled: Is polled during the import.
+
+    Raises:
+        RecordingError: The files cannot be read or combined, or the recording cannot be written.
+        CancelledError: `is_cancelled` returned True.
     """
     if (recording := only_recording(paths)) is not None:
         return recording

@@ -20,9 +20,15 @@ from helios_desktop.core.system.version import program_version
 
 
 def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Manifest:
-    """Read log files, and write the recording `out`. This blocks. Raises `RecordingError`.
+    """Make a recording from log files, and return its manifest. This blocks.
 
-    paths: files, folders or archives; `-` is standard input
+    Args:
+        paths: Files, folders or archives; `-` is standard input.
+        out: The recording to write.
+        on_progress: Is called with the bytes read, and the total or 0 if unknown. It can raise to cancel.
+
+    Raises:
+        RecordingError: No plugin reads logs, the files cannot be used, or `out` cannot be written.
     """
     if (source := file_source()) is None:
         raise RecordingError(f"{paths[0]} is not a recording, and this installation reads no logs. Choose a recording.")
@@ -48,7 +54,14 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
 def write_run(
     writer: Writer, meta: Mapping[str, str], observations: Iterable[Observation], step: Callable[[int], None]
 ) -> ClusterProjection:
-    """Fold and write at least one observation as a complete run. Return what is known at its end."""
+    """Fold observations and write them as a complete run. Return the projection after the last observation.
+
+    Args:
+        writer: The writer of a new recording.
+        meta: The entries for the table `meta`, such as "cluster".
+        observations: At least one, sorted by time.
+        step: Is called after each batch with the number of items in it. It can raise to cancel.
+    """
     rest = iter(observations)
     first = next(rest)
     projection = blank_projection(first.received_ns, 1)

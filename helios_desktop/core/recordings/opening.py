@@ -42,9 +42,12 @@ _COPY: Final = "You see a temporary copy: save it as a recording to keep it and 
 class _Readable:
     """A file that can be replayed: the recording, or a rebuilt copy of it.
 
-    at_ns:    where the replay begins
-    warning:  what is missing, "" if nothing is
-    remark:   what is worth knowing, but no fault
+    Attributes:
+        path: The file.
+        manifest: The file's manifest.
+        at_ns: Where the replay begins; None for the start of the recording.
+        warning: What is missing, "" if nothing is.
+        remark: What is worth knowing, but no fault.
     """
 
     path: Path
@@ -62,7 +65,10 @@ _SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: Non
 class Opener:
     """Opens recordings, and never changes them.
 
-    A copy in `folder` is rebuilt from the observations on request, or if something other than them is damaged.
+    A copy is rebuilt from the observations on request, or if another part of the recording is damaged.
+
+    Args:
+        folder: A temporary folder for such copies. The caller deletes it.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -72,9 +78,21 @@ class Opener:
     async def open(
         self, path: Path, now_ns: int, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
     ) -> tuple[Replay, str]:
-        """Return a replay, and a sentence about missing parts, "" if the recording is complete.
+        """Open a recording for replay, positioned shortly after its first leader is known.
 
-        The replay begins when the leader and the members are known. Raises `RecordingError` and `CancelledError`.
+        Args:
+            path: The recording or journal.
+            now_ns: The current time in epoch nanoseconds, for the manifest of a copy.
+            reanalyzes: Derive all events again with this version's rules, in a copy.
+            run: Runs the slow part in a thread. The default shows no progress.
+
+        Returns:
+            The replay, which the caller must close, and a warning for the user. The warning is "" unless the file is
+            damaged or from a later version.
+
+        Raises:
+            RecordingError: The file is empty or cannot be read.
+            CancelledError: The job was cancelled through `run`.
         """
         find = self._rebuild if reanalyzes else self._find_readable
 
@@ -139,7 +157,7 @@ def _is_intact(reader: JournalReader) -> bool:
 
 
 def target_of(manifest: Manifest, path: Path) -> ClusterConfig:
-    """Return the cluster that a recording is about, without credentials."""
+    """Return the cluster of a recording, without credentials. If it has no name, the stem of `path` is used."""
     addresses: list[Address] = []
     for source in manifest.sources[:_MAX_ADDRESSES]:
         with suppress(AddressError):

@@ -11,7 +11,7 @@ from helios_desktop.core.model.event import RecordedObservation
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
-    """Return the current state, with the samples that were added to the series since the versions `known`."""
+    """Return a checkpoint of the current state, with the samples added since the versions `known`; `{}` for all."""
     samples = new_samples(projection.series, known)
     return Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), samples)
 
@@ -42,7 +42,11 @@ class ProjectionWriter:
     ) -> None:
         """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
 
-        The other parameters are those of `NewRun`.
+        Args:
+            projection: The projection to record from now on.
+            ended_ns: When the previous run ended, by that run's clock.
+            history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
+            about: Entries for the journal's table `meta`, such as "cluster".
         """
         self._projection = projection
         checkpoint = checkpoint_of(projection, {})

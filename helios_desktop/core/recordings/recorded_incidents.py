@@ -18,7 +18,14 @@ from helios_desktop.core.recordings.state_at import state_at, state_before
 
 
 def read_incident_rows(path: Path, wanted: EventFilter, limit: int, *, is_latest: bool = False) -> list[IncidentRow]:
-    """Return the incidents of the first or the latest `limit` events that pass a filter; none after an error."""
+    """Return the incidents among the events that pass a filter; an empty list if the file cannot be read.
+
+    Args:
+        path: The recording or journal.
+        wanted: The filter for events.
+        limit: The maximum number of events to read. One incident can have several events.
+        is_latest: Read the newest matching events instead of the oldest.
+    """
     try:
         with JournalReader(path) as reader:
             search = Search(reader, wanted)

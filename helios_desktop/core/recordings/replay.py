@@ -37,8 +37,10 @@ T = TypeVar("T")
 class _Move:
     """How to get from the current position to another time.
 
-    observations: those to fold into the current state, with their numbers
-    position:     the position to jump to instead, None for none
+    Attributes:
+        at_ns: The time to show afterwards.
+        observations: The steps to fold into the current state.
+        position: The position to jump to instead, None for none.
     """
 
     at_ns: int
@@ -51,9 +53,20 @@ class Replay:
 
     All methods must be called on the event loop.
 
-    first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
-    remarks:           those of its manifest, if it was made from logs
-    warnings:          those in these logs that no incident explains
+    Args:
+        reader: The open recording, which `close` closes.
+        config: The recorded cluster.
+        position: The projection at `at_ns`.
+        at_ns: The time to show first.
+        first_ns: The start of the recording.
+        last_ns: The end of the recording.
+        warnings: The recording's log warnings.
+
+    Attributes:
+        first_ns: The earliest time to seek to, in epoch nanoseconds.
+        last_ns: The latest time to seek to. If the journal is still being written, `refresh_end` updates both.
+        remarks: Sentences for the user about how the recording was made. `Opener` sets them.
+        warnings: If the recording was made from logs, their warnings that no incident explains.
     """
 
     def __init__(
@@ -108,7 +121,7 @@ class Replay:
         return self._at_ns
 
     async def seek(self, at_ns: int) -> None:
-        """Go to a time, or to the nearest recorded one. Raises `sqlite3.Error`."""
+        """Go to a time in epoch nanoseconds, clamped to [`first_ns`, `last_ns`]. Raises `sqlite3.Error`."""
         at_ns = min(max(at_ns, self.first_ns), self.last_ns)
         async with self._moving:
             await self._apply(await self._read(lambda: self._plan_move(self._reader.seq_at(at_ns), at_ns)))
@@ -164,9 +177,16 @@ class Replay:
 
 
 async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = None) -> Replay:
-    """Open a recording, or a journal that is still being written, at a time; by default at its beginning.
+    """Open a replay, which the caller must close.
 
-    Raises `EmptyError`, and as `JournalReader` does.
+    Args:
+        path: A recording, or a journal that is still being written.
+        config: The cluster to present as `Replay.config`. Nothing connects to it.
+        at_ns: The time to show in epoch nanoseconds, clamped to the recording; None for its beginning.
+
+    Raises:
+        EmptyError: The file has no observations.
+        sqlite3.Error: The file cannot be read. The other errors of `JournalReader` are passed on, too.
     """
 
     def load() -> tuple[JournalReader, ReplayPosition, int, int, list[LogWarning]]:

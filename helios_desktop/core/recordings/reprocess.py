@@ -30,9 +30,12 @@ OnProgress = Callable[[int], None]
 
 @dataclass(frozen=True)
 class SliceStart:
-    """The state before the first observation of a slice, and the number of its first event.
+    """The starting point for folding a slice of a run.
 
-    samples: those of the graphs since the last checkpoint
+    Attributes:
+        state: The state before the slice's first observation.
+        next_event: The number of the slice's first event.
+        samples: The encoded samples of the graphs since the last checkpoint.
     """
 
     state: ClusterState
@@ -45,7 +48,13 @@ class SliceStart:
 
 
 def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> SliceStart:
-    """Return the state before a slice. `on_progress` is called with 0 regularly; it may raise to cancel."""
+    """Return the state before a slice, by folding from the last checkpoint or the start of the run.
+
+    Args:
+        reader: The open recording.
+        time_slice: A slice of that recording.
+        on_progress: Is called with 0 regularly, so that it can raise to cancel.
+    """
     run, before = time_slice.run, time_slice.first_seq - 1
     projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
     if (restored := restore_checkpoint(reader, run, before)) is not None:
@@ -61,7 +70,17 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
 def start_checkpoints(
     reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress
 ) -> tuple[CheckpointRow, ...]:
-    """Return the checkpoints that a copy of this slice needs: its start, and the next one with new samples."""
+    """Return the checkpoints that a copy of a slice needs if it begins in the middle of a run.
+
+    Args:
+        reader: The open recording.
+        time_slice: A slice of that recording.
+        on_progress: Is called with 0 regularly, so that it can raise to cancel.
+
+    Returns:
+        The checkpoint just before the slice. If that had to be computed, the slice's first own checkpoint follows, if
+        any, with only the samples since the start of the slice.
+    """
     run, before = time_slice.run, time_slice.first_seq - 1
     checkpoint = reader.checkpoint(before)
     if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
@@ -95,8 +114,11 @@ def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_prog
 class RunWriter:
     """Folds and writes one run. If the run began earlier, call `add_checkpoint` first. Then call `add` and `finish`.
 
-    on_progress: called with the number of observations that were written
-    states_every: number of observations between two checkpoints
+    Args:
+        writer: The target file. The caller calls its `begin_run` and `end_run`.
+        projection: The state to fold into, which is changed in place.
+        on_progress: Is called after each batch with the number of observations and checkpoints in it.
+        states_every: The number of observations between two checkpoints.
     """
 
     def __init__(
@@ -146,7 +168,14 @@ class RunWriter:
 
 
 def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:
-    """Write these slices, and all gaps and notes. `on_progress` gets the number of observations."""
+    """Write slices with events that are derived again, and copy all gaps and notes.
+
+    Args:
+        writer: The target file.
+        reader: The source recording.
+        slices: The slices of the source to write, in order.
+        on_progress: Is called with the number of items written since its last call. It can raise to cancel.
+    """
     for time_slice in slices:
         for part in split_at_holes(reader, time_slice):
             _write(writer, reader, part, on_progress)

@@ -63,10 +63,21 @@ def save(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
-    """Save what was received in [since_ns, until_ns) of a recording, or of a journal that may be written meanwhile.
+    """Save a time range as a new recording, and return its manifest. This blocks.
 
-    progress: called with 0 to 1 in the same thread, as is `is_cancelled`, many times per second
-    Raises `RecordingError` with a sentence for the user, and `CancelledError`.
+    Args:
+        source: A recording, or a journal that may be written meanwhile.
+        target: The file to write. It appears only when it is complete.
+        creator: The version and time for the manifest.
+        since_ns: The earliest time of receipt, in epoch nanoseconds; None for no limit.
+        until_ns: The exclusive end; None for no limit.
+        progress: Is called with 0 to 1, in the calling thread, many times per second.
+        is_cancelled: Is polled in the same way.
+
+    Raises:
+        NothingRecordedError: The range has no data.
+        RecordingError: A file cannot be read or written, or `target` is `source`. The message is for the user.
+        CancelledError: `is_cancelled` returned True.
     """
     within = Within(since_ns, until_ns)
     with ExitStack() as stack:
@@ -91,9 +102,19 @@ def concatenate(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
-    """Join parts of one cluster's history, which were saved for time ranges that do not overlap, in any order.
+    """Join parts of one cluster's history into a new recording, and return its manifest. This blocks.
 
-    Raises the same errors as `save`.
+    Args:
+        sources: Recordings of time ranges that do not overlap, in any order.
+        target: The file to write. It appears only when it is complete.
+        creator: The version and time for the manifest.
+        progress: Is called with 0 to 1, in the calling thread.
+        is_cancelled: Is polled in the same way.
+
+    Raises:
+        NothingRecordedError: The sources have no data.
+        RecordingError: A file cannot be read or written, or `target` is a source.
+        CancelledError: `is_cancelled` returned True.
     """
     with ExitStack() as stack:
         readers = [stack.enter_context(_reading(source, target)) for source in sources]
@@ -123,10 +144,21 @@ RunKey = tuple[int, str]
 
 
 def insert(source: Path, journal: Path, gap_since_ns: int, newer: RunKey | None) -> RunKey | None:
-    """Insert what a gateway recorded at the end of the gap that begins then, while this process records the journal.
+    """Insert a part of a gateway's recording at the end of a gap in a journal. Insert the newest part first.
 
-    Return the first run of the inserted part, to pass as `newer` with the next older part. Raises `RecordingError`, and
-    `sqlite3.Error` or OSError if the journal cannot be written.
+    Args:
+        source: The downloaded part.
+        journal: The journal that this process is recording.
+        gap_since_ns: The start of the gap, which identifies it.
+        newer: The result of the previous call for this gap; None for the first call.
+
+    Returns:
+        The oldest run inserted so far, to pass as `newer` with the next part; None if there is none.
+
+    Raises:
+        RecordingError: `source` cannot be read, or the journal has no room for it.
+        sqlite3.Error: The journal cannot be written.
+        OSError: The journal cannot be accessed.
     """
     with opened(source) as reader, closing(open_journal(journal)) as connection:
         for time_slice in reversed(all_slices(reader)):
@@ -189,7 +221,16 @@ def _run_key(time_slice: TimeSlice) -> RunKey:
 
 
 def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> CopyPart:
-    """Return a part with its original numbers, and the checkpoints that it needs at its start."""
+    """Prepare a slice for copying, with its original numbers and the checkpoints that it needs at its start.
+
+    Args:
+        reader: The open recording.
+        time_slice: A slice of that recording.
+        on_progress: Is called with 0 while checkpoints are computed, so that it can raise to cancel.
+
+    Raises:
+        RecordingError: The recording is damaged.
+    """
     if not time_slice.is_begun:
         return CopyPart(time_slice, time_slice.run.first_event)
     with reading(reader.path):
@@ -266,9 +307,18 @@ def rebuild(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
-    """Make a new recording from the observations of `source`.
+    """Make a new recording by deriving all events again, and return its manifest. This blocks.
 
-    Raises `RecordingError`, also if an observation cannot be read, and `CancelledError`.
+    Args:
+        source: The recording whose observations, gaps and notes are used.
+        target: The file to write. It appears only when it is complete.
+        creator: The version and time for the manifest.
+        progress: Is called with 0 to 1, in the calling thread.
+        is_cancelled: Is polled in the same way.
+
+    Raises:
+        RecordingError: A file or an observation cannot be read or written, or `target` is `source`.
+        CancelledError: `is_cancelled` returned True.
     """
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")

@@ -51,9 +51,13 @@ class EmptyError(Exception):
 
 @dataclass(frozen=True)
 class ReplayPosition:
-    """A position in a recording: the projection after observation `seq` of the run `run`.
+    """A position in a recording.
 
-    stored: the versions of the series at the last checkpoint
+    Attributes:
+        projection: The state, the events and the series after observation `seq`.
+        seq: The number of the last applied observation.
+        run: The run of that observation.
+        stored: The versions of the series at the last checkpoint.
     """
 
     projection: ClusterProjection
@@ -66,17 +70,36 @@ ReplayStep = tuple[int, Observation, StoredEvents]
 
 
 def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> Iterator[ReplayStep]:
-    """Yield the observations of a run with numbers in (after, until], with their numbers, for `fold_as_recorded`."""
+    """Read a range of observations for `fold_as_recorded`.
+
+    Args:
+        reader: The open recording.
+        run: The run that contains the whole range.
+        after: The observation number after which to start.
+        until: The last observation number to include.
+
+    Returns:
+        Tuples of number, observation and recorded events. The events are None if the run has the current
+        `FOLD_VERSION`, since the fold then derives the same events.
+    """
     if run.fold != FOLD_VERSION:
         return reader.observations_with_events(after, until)
     return ((seq, observation, None) for seq, observation in reader.observations(after, until))
 
 
 def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> ReplayPosition:
-    """Return the position after observation `seq`, or after the first one if `seq` is before it.
+    """Return the position after an observation, with the state and the series.
 
-    This folds the observations since the last checkpoint. Raises `EmptyError` and `sqlite3.Error`.
-    checkpoints: how many the series are restored from; by default, enough to fill them
+    This folds the observations since the last checkpoint.
+
+    Args:
+        reader: The open recording.
+        seq: The observation's number. A number before the first run stands for that run's first observation.
+        checkpoints: How many checkpoints the series are restored from; 0 for enough to fill them.
+
+    Raises:
+        EmptyError: The recording has no run.
+        sqlite3.Error: The file cannot be read.
     """
     runs = reader.runs()
     if not runs:
@@ -102,6 +125,12 @@ def can_continue(reader: JournalReader, position: ReplayPosition, seq: int, unti
 
     It does not if a new run began in between, or if observations could not be recorded. Then only the next checkpoint
     has the state.
+
+    Args:
+        reader: The open recording.
+        position: The current position.
+        seq: The number of the observation to reach.
+        until_ns: The time to reach, up to which gaps count.
     """
     now_ns = position.projection.state.now_ns
     if any(position.run.first_seq < run.first_seq <= seq for run in reader.runs()):
@@ -112,9 +141,17 @@ def can_continue(reader: JournalReader, position: ReplayPosition, seq: int, unti
 def state_at(
     reader: JournalReader, run: RunRow, seq: int, known: tuple[ClusterState, int] | None = None
 ) -> ClusterState:
-    """Return only the state after observation `seq` of a run. Raises `sqlite3.Error`.
+    """Return the state after an observation. Unlike `position_at`, this restores no series.
 
-    known: an earlier state of the same run, and the number of its last observation, to continue from
+    Args:
+        reader: The open recording.
+        run: The run that contains the observation; see `run_of`.
+        seq: The observation's number.
+        known: An earlier state of the same run, and the number of its last observation. The fold continues from there
+            unless a checkpoint is closer.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
     """
     restored = restore_checkpoint(reader, run, seq)
     state, position = ClusterState(now_ns=run.started_ns), run.first_seq - 1
@@ -130,9 +167,19 @@ def state_at(
 def all_roles(
     reader: JournalReader, run: RunRow, first_ns: int, end: ClusterState
 ) -> Mapping[str, tuple[RoleSpan, ...]]:
-    """Return the roles of each node from `first_ns` on. A state has only the last ones, which can be those of an hour.
+    """Return the role history of each node, extended backwards from the run's checkpoints.
 
-    A partitioned node starts elections all the time, and each one is a new term.
+    A state keeps only the last `MAX_ROLE_SPANS` per node, which may cover just an hour: a partitioned node starts
+    elections all the time, and each one is a new term.
+
+    Args:
+        reader: The open recording.
+        run: The run that `end` belongs to.
+        first_ns: How far back to go, in epoch nanoseconds. Earlier spans are not cut off.
+        end: The state at the end of the time range.
+
+    Returns:
+        The spans by node, oldest first, as far back as readable checkpoints reach.
     """
     found = dict(end.role_spans)
     while True:
@@ -189,9 +236,17 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 
 
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
-    """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read.
+    """Restore the last checkpoint of a run at or before an observation.
 
-    One in an unknown format, or an inconsistent one, gives the last reports, but no past.
+    A checkpoint in an unknown format, or an inconsistent one, gives the last reports, but no past.
+
+    Args:
+        reader: The open recording.
+        run: The run that the checkpoint must belong to.
+        seq: The observation's number.
+
+    Returns:
+        The state and the checkpoint's row; None if there is no such checkpoint, or this version cannot read it.
     """
     row = reader.checkpoint(seq)
     if row is not None and row.run == run.id:

@@ -69,10 +69,18 @@ def parse_instant(text: str) -> Instant:
 
 
 def resolve(instant: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
-    """Return a time in epoch nanoseconds, for a recording from `first_ns` to `last_ns`.
+    """Convert an instant to epoch nanoseconds. The result can be outside the recording.
 
-    A time of day is on the only day on which the recording contains it, in `zone` (None for this machine's). Raises
-    `InstantError` if there is no such day, or more than one.
+    Args:
+        instant: From `parse_instant`. A time of day is placed on the day on which the recording contains it, or on the
+            recording's only day.
+        first_ns: The start of the recording.
+        last_ns: The end of the recording.
+        zone: The time zone for a time of day; None for this machine's.
+
+    Raises:
+        InstantError: The recording contains the time of day more than once, or spans several dates without containing
+            it.
     """
     match instant:
         case BeforeEnd(span_ns):

@@ -35,11 +35,12 @@ def parse_address(text: str) -> Address:
     """Parse `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` or `[fe80::1%eth0]:8080`.
 
     Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
-    paths of the gateway's own API are removed. Another source has its own schemes, and its `ports`: there, a Helios
-    gateway needs `ws://` or `wss://`.
+    paths of the gateway's own API are removed. The source of a plugin is recognized by its schemes or its
+    `LiveSource.ports`. On those ports, a Helios gateway needs `ws://` or `wss://`.
 
-    Raises `AddressError` for anything else, and for an address that contains a password, a token or, except in
-    `ssh://user@host`, a username.
+    Raises:
+        AddressError: The text is not an address, or contains a password, a token or, except in `ssh://user@host`, a
+            username.
     """
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
@@ -79,10 +80,18 @@ def split_addresses(text: str) -> tuple[str, ...]:
 
 
 def parse_addresses(text: str) -> tuple[Address, ...]:
-    """Parse the addresses of a cluster's gateways; there must be at least one.
+    """Parse the addresses of a cluster's servers, and return them in the same order.
 
-    Raises `AddressError` for the first address that is invalid or a duplicate. If there are several, the message
-    contains its number. In `ssh://admin@one:2222,two`, the user and the port also apply to a host without its own.
+    If there are several, the message contains its number. In `ssh://admin@one:2222,two`, the user and the port also
+    apply to a host without its own.
+
+    Args:
+        text: One or more addresses for `parse_address`, separated by commas or whitespace. In
+            `ssh://admin@one:2222,two`, the scheme, the user and the port also apply to a host without its own.
+
+    Raises:
+        AddressError: The text is empty, or an address is invalid or a duplicate. If there are several addresses, the
+            message has the number of the first bad one.
     """
     parts = split_addresses(text)
     scheme = _EXPLICIT_SCHEME.match(text.strip())

@@ -67,10 +67,15 @@ class Outcome(StrEnum):
 class Verdict(Struct, frozen=True):
     """The result of one step, without its name and duration. It contains no secret.
 
-    text:   a whole sentence: what was found
-    advice: the next step for the user, "" for none
-    brief:  what was found in a word or two, for a list without the sentences; "" if the step's name says it all
-    title, reason: as in `FailureMessage`; `title` is "" if `text` is not such a message
+    Attributes:
+        outcome: How the step ended.
+        text: What was found, as a whole sentence.
+        advice: The next step for the user, "" for none.
+        cause: Why the step failed or warns; `NONE` if no cause applies.
+        brief: What was found in a word or two, for a list without the sentences; "" if the step's name says it all.
+        diagnosis: A refinement of `cause`, or `NONE`.
+        title: `FailureMessage.title`; "" if `text` is not a failure message.
+        reason: `FailureMessage.reason`, or "".
     """
 
     outcome: Outcome
@@ -84,14 +89,20 @@ class Verdict(Struct, frozen=True):
 
 
 class CheckResult(Struct, frozen=True):
-    """The result of one step at one gateway.
+    """The result of one step of the connection check at one server.
 
-    gateway: its host:port
-    took_s:  the duration of the step, 0 if it was skipped
-    text:    a whole sentence: what was found
-    advice:  the next step for the user, "" for none
-    cause:   why it failed, or why there is a warning
-    brief, title, reason: see `Verdict`
+    Attributes:
+        gateway: The server's `host:port`.
+        step: The step that ran or was skipped.
+        outcome: How the step ended.
+        took_s: The duration of the step, 0 if it was skipped.
+        text: What was found, as a whole sentence.
+        advice: The next step for the user, "" for none.
+        cause: Why the step failed or warns; `NONE` if no cause applies.
+        brief: What was found, in a word or two; "" if the step's name says it all.
+        diagnosis: A refinement of `cause`, or `NONE`.
+        title: `FailureMessage.title`; "" if `text` is not a failure message.
+        reason: `FailureMessage.reason`, or "".
     """
 
     gateway: str
@@ -108,7 +119,7 @@ class CheckResult(Struct, frozen=True):
 
 
 def ok(text: str, brief: str = "") -> Verdict:
-    """Return the finding of a step that succeeded."""
+    """Return the verdict of a successful step: the finding as a sentence (`text`) and in a word or two (`brief`)."""
     return Verdict(Outcome.OK, text, brief=brief)
 
 
@@ -118,12 +129,19 @@ def skipped(text: str) -> Verdict:
 
 
 def note(text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diagnosis = Diagnosis.NONE) -> Verdict:
-    """Return a warning."""
+    """Return the verdict of a step that ends with a warning. Later steps still run.
+
+    Args:
+        text: What was found, as a whole sentence.
+        advice: The next step for the user, "" for none.
+        cause: The connection problem behind the warning, if any.
+        diagnosis: A refinement of `cause`, if any.
+    """
     return Verdict(Outcome.NOTE, text, advice, cause, diagnosis=diagnosis)
 
 
 def failed(failure: Failure, server: str = SERVER) -> Verdict:
-    """Return the finding of a step that failed. See `explain` for `server`."""
+    """Return the verdict of a failed step. `server` is the noun for the other end in its texts, such as "member"."""
     message = failure.message(server)
     return Verdict(
         Outcome.FAILED,
@@ -137,7 +155,7 @@ def failed(failure: Failure, server: str = SERVER) -> Verdict:
 
 
 def step_name(step: CheckStep) -> str:
-    """Return the name of a step."""
+    """Return the label of a step for the user, such as "First status"."""
     return _NAMES[step]
 
 

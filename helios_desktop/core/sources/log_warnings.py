@@ -16,10 +16,16 @@ _Amount = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
 class LogWarning(msgspec.Struct, frozen=True, gc=False):
-    """Similar lines of one member, with the text of the worst one.
+    """A group of similar warnings or errors in the log of one member.
 
-    member:   "" if it is unknown
-    worst_ns: the longest duration that they report; 0 if they report none
+    Attributes:
+        member: The member's name; "" if it is unknown.
+        level: The log level.
+        message: The text of the worst line.
+        count: The number of lines.
+        first_ns: The time of the first line, in epoch nanoseconds.
+        last_ns: The time of the last line.
+        worst_ns: The longest duration that the lines report; 0 if they report none.
     """
 
     member: str
@@ -31,13 +37,13 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
     worst_ns: _Amount
 
     def cells(self, time_text: Callable[[int], str]) -> tuple[str, ...]:
-        """Return a printable text for each of `WARNING_COLUMNS`."""
+        """Return a printable text for each of `WARNING_COLUMNS`. `time_text` formats epoch nanoseconds."""
         member, level, message = map(printable, (self.member or "unknown", self.level, self.message))
         worst = duration_text(self.worst_ns) if self.worst_ns else ""
         return member, level, count_text(self.count), worst, time_text(self.first_ns), time_text(self.last_ns), message
 
     def line(self, time_text: Callable[[int], str]) -> str:
-        """Return the same on one line."""
+        """Return the warning as one printable line. `time_text` formats epoch nanoseconds."""
         member, level, count, worst, first, last, message = self.cells(time_text)
         times = "once" if self.count == 1 else f"{count} times"
         facts = times, worst and f"up to {worst}", " to ".join(dict.fromkeys((first, last)))
@@ -47,7 +53,16 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
 def read_warnings(
     meta: Mapping[str, str], since_ns: int | None = None, until_ns: int | None = None
 ) -> list[LogWarning]:
-    """Return the warnings in a recording's `meta` that overlap a time range; none if they are damaged."""
+    """Return the log warnings of a recording that overlap a time range.
+
+    Args:
+        meta: The recording's metadata, with the warnings as JSON under "warnings".
+        since_ns: The start of the range in epoch nanoseconds; None for no limit.
+        until_ns: The exclusive end of the range; None for no limit.
+
+    Returns:
+        At most `MAX_WARNINGS`, in the stored order. The list is empty if the JSON is missing or damaged.
+    """
     try:
         stored = msgspec.json.decode(meta.get("warnings", "[]"), type=list[LogWarning])[:MAX_WARNINGS]
     except DECODE_ERRORS:

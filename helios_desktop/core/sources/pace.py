@@ -19,7 +19,9 @@ _SETTLING_NS: Final = 4 * NS
 class Throttle:
     """Limits the work of the monitors on one event loop.
 
-    level: how many times the period of calm clusters is doubled, up to `MAX_LEVEL`. At 0.25, that of a quarter of them
+    Attributes:
+        level: How many times the polling period of calm clusters is doubled, from 0 to `MAX_LEVEL`. A fraction applies
+            to that share of the clusters: at 0.25, a quarter of them are polled half as often.
     """
 
     def __init__(self) -> None:
@@ -27,27 +29,42 @@ class Throttle:
         self._last_start_s = -math.inf
 
     async def wait_for_start(self) -> None:
-        """Let monitors connect one after another. Overload does not prolong that, or the last would stay unwatched."""
+        """Wait for the caller's turn to connect, so that monitors start 50 ms apart.
+
+        Overload does not prolong the wait, because the last clusters would stay unwatched.
+        """
         now_s = asyncio.get_running_loop().time()
         self._last_start_s = max(now_s, self._last_start_s + _START_INTERVAL_S)
         await asyncio.sleep(self._last_start_s - now_s)
 
 
 class Pace:
-    """The pace of all sessions of one cluster.
+    """The polling rate that all sessions of one cluster share.
 
-    slowdown: they poll this many times less often than usual. A power of two, so that their polls stay simultaneous
-    promised: the slowdown that the fold can rely on. It falls later, when the last reports are of the faster pace
+    Args:
+        least: The slowdown without overload.
+        rank: From 0 to below 1. A cluster with a higher rank is slowed earlier.
+
+    Attributes:
+        slowdown: The factor on the usual polling period. It is a power of two, so that polls stay simultaneous.
+        promised: The slowdown that the fold can rely on. It rises with `slowdown`, but falls only when the latest
+            reports were made at the faster rate.
     """
 
     def __init__(self, least: int = 1, rank: float = 0.0) -> None:
-        """`least` is the slowdown without overload. `rank` is from 0 to below 1; a higher one is slowed earlier."""
+        """Start at the slowdown `least`."""
         self.slowdown = self.promised = self._least = least
         self._rank = rank
         self._promised_until_ns = 0
 
     def follow(self, level: float, now_ns: int, *, is_calm: bool) -> None:
-        """Adopt the level of a `Throttle`. Call it about once per second."""
+        """Update `slowdown` and `promised`. Call this about once per second.
+
+        Args:
+            level: The current `Throttle.level`.
+            now_ns: The current time.
+            is_calm: If False, the cluster is slowed only by the part of `level` above `CALM_LEVELS`.
+        """
         doublings = int(max(0.0, level if is_calm else level - CALM_LEVELS) + self._rank)
         before, self.slowdown = self.slowdown, min(self._least << doublings, MAX_SLOWDOWN)
         if self.slowdown < before:

@@ -15,26 +15,30 @@ M = TypeVar("M")
 
 
 class Reading(Struct, Generic[M], frozen=True, gc=False):
-    """What one observation means. `memory` and `report` are the objects that were passed in if they did not change.
+    """What a `Reader` has derived from one observation.
 
-    capabilities:     None if they stay the same
-    is_malformed:     it should have been a message or a response of this source, and is not
-    is_error:         a response with an error status
-    is_partly_parsed: parts of it had a wrong type or were too large, and are left out
-    is_out_of_order:  it is older than what is known, or arrived before, and was ignored
-    is_status_withdrawn: the last status was true until now, and nothing is known from now on
-    rtt_ns, clock_offset_ns: see `Traffic`; both are only used if `rtt_ns` is not None
+    The fields from `frame` on are only for sources that push messages.
 
-    Only for sources that push messages:
-
-    frame:             the message that was received. It becomes an event, unless it `is_repeated`
-    lost:              how many messages are missing before this one: 0 if that is unknown; None if none is
-    missed_statuses:   how many statuses should have arrived before this one, and did not
-    topics:            the subscription that we sent; None if it stays the same
-    may_resume:        the server may continue where the last connection ended; its first message shows that
-    is_resumed:        that first message shows that it does, or that it does not; None for any other observation
-    is_raft_disabled:  a response says that the node runs without Raft
-    ended_simulation:  the server has restarted, and simulates another cluster now
+    Attributes:
+        memory: The reader's memory afterwards; the object that was passed in if nothing changed.
+        report: The member's report afterwards; the object that was passed in if nothing changed.
+        capabilities: The server's capabilities; None if they stay the same.
+        is_malformed: The observation should be a message or a response of this source, but is not.
+        is_error: The observation is a response with an error status.
+        is_partly_parsed: Parts of the message had a wrong type or were too large, and are left out.
+        is_out_of_order: The message was ignored, because it is a duplicate or older than the known state.
+        is_status_withdrawn: The last status was true until now, and nothing is known from now on.
+        rtt_ns: The round-trip time that this observation measured, or None.
+        clock_offset_ns: The server's clock minus ours; None if unknown. It is used only if `rtt_ns` is not None.
+        frame: The message that was received. It becomes an event, unless it `is_repeated`.
+        is_repeated: The same message has arrived before.
+        lost: How many messages are missing before this one: 0 if that is unknown; None if none is.
+        missed_statuses: How many statuses should have arrived before this one, and did not.
+        topics: The subscription that we sent; None if it stays the same.
+        may_resume: The server may continue where the last connection ended; its first message shows that.
+        is_resumed: For that first message, whether the server did continue there; None for any other observation.
+        is_raft_disabled: A response says that the node runs without Raft.
+        ended_simulation: The server has restarted, and simulates another cluster now.
     """
 
     memory: M
@@ -62,11 +66,12 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
 class Reader(Generic[M]):
     """Reads the observations of one source.
 
-    memory:       the type of what it remembers per observer: a frozen struct that needs no arguments. It is stored in
-                  checkpoints, and its fields that end in `_ns` are shifted like all times (`monitor/clock.py`)
-    capabilities: those of a server until a reading names others
-    read:         takes the memory, the report, any observation of that observer except a tick, and the memories of the
-                  other observers of this source. No input raises an exception
+    Attributes:
+        memory: The type of the reader's state per observer: a frozen struct that needs no arguments. The state is
+            stored in checkpoints, and its fields that end in `_ns` are shifted like all times (`monitor/clock.py`).
+        capabilities: The capabilities that are assumed for a server until a reading has others.
+        read: Takes the memory, the report, any observation of that observer except a tick, and the memories of the
+            other observers of this source. No input raises an exception.
     """
 
     memory: type[M]

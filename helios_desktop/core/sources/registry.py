@@ -21,7 +21,7 @@ read_frame: Final = decode
 
 
 def add_source(source: Source) -> None:
-    """Make a source known by its name."""
+    """Register a source and its reader for the whole process. It replaces a source with the same name."""
     SOURCES[source.name], READERS[source.name] = source, source.reader
     if isinstance(source, LiveSource):
         LIVE_SOURCES[source.name] = source
@@ -54,5 +54,5 @@ def source_of_scheme(scheme: str) -> LiveSource | None:
 
 
 def accepts_tokens(addresses: Sequence[Address]) -> bool:
-    """Return whether these servers can have a secret without a username."""
+    """Return whether the source of any of these addresses accepts a token instead of a username and password."""
     return any(LIVE_SOURCES[address.source].accepts_tokens for address in addresses)

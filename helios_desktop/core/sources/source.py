@@ -49,19 +49,24 @@ class Identity:
 class SessionOptions:
     """What a session observes, and where that goes. A source ignores the options that it does not support.
 
-    name:           the observer of each observation
-    on_observation: must return quickly, since nothing is received meanwhile
-    now_ns:         the time in epoch nanoseconds, by a clock that is never set
-    phase_ns:       a session that polls does so this long after each multiple of its period
-    pace:           how often a session polls, if it does. It can change at any time
-    node:           the node to ask the server about, or that a member list has named for this address; otherwise None
-    epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
-    refused:        shared by all sessions of a program
-    on_members:     is called regularly with the address of each member, if this machine can reach these addresses
-    earlier:        the member that had this address at an earlier time. If another server has it now, the session
-                    is rejected: it sends no password and observes nothing
-    may_try:        must be asked before each connection that only tries an address from a member list
-    relay_protocols: the subprotocols of gateways that pass on their observations; such messages go to `on_relayed`
+    Attributes:
+        name: The observer of each observation.
+        on_observation: Is called with each observation. It must return quickly, since nothing is received meanwhile.
+        now_ns: Returns the time in epoch nanoseconds, by a clock that is never set.
+        rng: The source of jitter for retries.
+        phase_ns: A session that polls does so this long after each multiple of its period.
+        pace: How often a session polls, if it does. It can change at any time.
+        node: The node to ask the server about, or that a member list has named for this address; otherwise None.
+        topics: The initial subscription.
+        epoch: The number of the last connection of an earlier session with this name, since epochs must be unique.
+        refused: The passwords that must not be sent again, shared by all sessions of a program.
+        on_members: Is called regularly with the address of each member, if this machine can reach these addresses.
+        earlier: The member that had this address at an earlier time. If another server has it now, the session is
+            rejected: it sends no password and observes nothing.
+        may_try: Returns whether another connection is allowed. Call it before each connection that only tries an
+            address from a member list.
+        relay_protocols: The WebSocket subprotocols of gateways that pass on their own observations.
+        on_relayed: Is called with the text of each message in one of the `relay_protocols`.
     """
 
     name: str
@@ -108,12 +113,27 @@ class GatewaySession(SourceSession, Protocol):
         """Subscribe to exactly these topics, now and after each reconnect."""
 
     def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
-        """Poll exactly these types of messages, which the gateway does not push, and these histograms."""
+        """Set what is polled because the gateway does not push it. This replaces the earlier choice.
+
+        Args:
+            messages: The types of messages to request, such as `Latency`.
+            histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
+        """
 
     async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
-        """Write what the server recorded in that time to a new file. Return False if that is nothing.
+        """Download a time range of the server's recording.
 
-        Raises `CallError`, and OSError if the file cannot be written.
+        Args:
+            since_ns: The start, in epoch nanoseconds.
+            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            path: The file to create or replace.
+
+        Returns:
+            False if nothing was recorded in that range. No file is written then.
+
+        Raises:
+            CallError: The request failed.
+            OSError: The file cannot be written.
         """
 
 
@@ -131,12 +151,19 @@ class ComparingSession(SourceSession, Protocol):
     """A session with a server that can compute a hash of its data, so that members can be compared."""
 
     async def read_position(self) -> DataPosition:
-        """Return how far the server's data is. Raises `CallError`."""
+        """Request the server's latest revision and Raft indices. Raises `CallError`."""
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
-        """Observe a `DataHash`, at this revision if the server still has it, with the number of the comparison.
+        """Request a hash of the server's data, which arrives as an observation with a `DataHash`.
 
-        The server reads its whole database for that. Raises `CallError`.
+        The server reads its whole database to compute the hash.
+
+        Args:
+            revision: The revision to hash, if the server still has it.
+            comparison: The number that the hashes of all members in one comparison share.
+
+        Raises:
+            CallError: The request failed.
         """
 
 
@@ -144,7 +171,17 @@ class ComparingSession(SourceSession, Protocol):
 class LocalAccess:
     """How to connect to a cluster according to the environment variables and files of this machine.
 
-    problem: why its certificates cannot be used, and what helps; "" if they can
+    A text is "" if nothing was found for it.
+
+    Attributes:
+        addresses: The servers, as text for `parse_addresses`.
+        ca_file: The path of the trusted certificates.
+        cert_file: The path of the client certificate.
+        key_file: The path of the client's private key.
+        username: The user to log in as.
+        password: That user's password.
+        skips_verify: Whether any server certificate is accepted.
+        problem: Why the certificates cannot be used, and what helps; "" if they can.
     """
 
     addresses: str = ""
@@ -165,8 +202,11 @@ class FilesError(Exception):
 class FileContents:
     """What files say about the past of a cluster.
 
-    observations: in the order of time, at least one
-    remarks:      sentences about what was read, what is missing, and what was corrected
+    Attributes:
+        cluster: The cluster's name.
+        observations: Sorted by time. `FileSource.read_files` returns at least one.
+        remarks: Sentences about what was read, what is missing, and what was corrected.
+        warnings: The logged warnings and errors that no incident explains.
     """
 
     cluster: str
@@ -183,11 +223,18 @@ OnProgress = Callable[[int, int], None]
 class Wording:
     """The texts that differ between sources.
 
-    address: the label of `ListedMember.address`
-    begin:   the first entry of the timeline; "" for the start of the monitor
-    no_past: why --since cannot read logs, and what helps
-    origin:  what a report is based on; "" for the numbers of servers and messages
-    steady:  says that no loss of the members `{}` is known. Their names are joined with `steady_conjunction`
+    Attributes:
+        address: The label of `ListedMember.address`.
+        begin: The first entry of the timeline; "" for the start of the monitor.
+        close: The label of the action that closes a recording.
+        in_recording: The phrase that says that the data is not live.
+        no_graphs: The placeholder for missing graphs.
+        no_incidents: The title of a report without incidents.
+        no_past: Why --since cannot read logs, and what helps.
+        no_writes: Says that there is no evidence about writes.
+        origin: What a report is based on; "" for the numbers of servers and messages.
+        steady: Says that no loss of the members `{}` is known during the time `{when}`.
+        steady_conjunction: The word that joins the names in `steady`.
     """
 
     address: str = "Raft"
@@ -207,8 +254,10 @@ class Wording:
 class Source:
     """A kind of observations.
 
-    name:   identifies the source in recordings, so it must never change
-    reader: translates its observations
+    Attributes:
+        name: Identifies the source in recordings, so it must never change.
+        reader: Translates the source's observations into member reports.
+        wording: The texts that are specific to this source.
     """
 
     name: str
@@ -220,9 +269,10 @@ class Source:
 class FileSource(Source):
     """A source that knows only the past, from files.
 
-    read_files: blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
-    purpose:    sentences about what such files show
-    commands:   the name of each kind of installation, and the command that saves its files
+    Attributes:
+        read_files: Blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`.
+        purpose: Sentences about what such files show.
+        commands: Pairs of a kind of installation, and the command that saves its files.
     """
 
     read_files: Callable[[Sequence[Path], OnProgress], FileContents]
@@ -234,17 +284,18 @@ class FileSource(Source):
 class LiveSource(Source):
     """A kind of server. Except for Helios, its name is the scheme of its addresses, with an additional “s” for TLS.
 
-    open_session:         prepares a session; its `run` connects
-    check_plan:           returns the steps of the connection check for an address, in order
-    accepts_tokens:       whether a token can take the place of a username and a password
-    max_bytes_per_minute: what one server can add to the journal
-    default_port:         for an address with this scheme and without a port
-    api_paths:            users copy these together with an address, so they are removed from it
-    schemes:              those that an error lists for it
-    ports:                an address with one of these is of this source, even with `http://` or without a scheme
-    parse_address:        reads the addresses with its other schemes, and returns None for the rest
-    qualify:              returns addresses, separated by commas, with the scheme that makes them its own on any port
-    find_proxy:           None for the rules of curl
+    Attributes:
+        open_session: Prepares a session; its `run` connects.
+        check_plan: Returns the steps of the connection check for an address, in order.
+        accepts_tokens: Whether a token can take the place of a username and a password.
+        max_bytes_per_minute: What one server can add to the journal.
+        default_port: The port of an address that has this scheme and names no port.
+        api_paths: URL paths that are removed from the end of an address, because users copy them along.
+        schemes: The schemes that the error about an unsupported scheme suggests.
+        ports: An address with one of these ports belongs to this source, even with `http://` or without a scheme.
+        parse_address: Parses an address with one of the source's additional schemes; returns None for any other text.
+        qualify: Rewrites comma-separated addresses with a scheme that selects this source on any port.
+        find_proxy: Chooses the proxy for an address; None for the rules of curl.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
@@ -264,7 +315,9 @@ class LiveSource(Source):
 class GatewaySource(LiveSource):
     """A source whose servers are services in front of the cluster.
 
-    open_download: signs in to download what a gateway has recorded, without a session. Raises `CallError`
+    Attributes:
+        open_session: Prepares a session that can also subscribe, poll and download.
+        open_download: Signs in to download what a gateway has recorded, without a session. Raises `CallError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], GatewaySession]
@@ -275,12 +328,15 @@ class GatewaySource(LiveSource):
 class MemberSource(LiveSource):
     """A source whose servers are the members themselves. Its sessions call `on_members`, and respect `earlier`.
 
-    ssh_check_steps: yields the steps of the connection check that lead to a member with an `ssh://` address
-    keep_logins:     keeps the SSH logins of a cluster meanwhile, so that the user is asked only once
-    check_ssh:       the step of `doctor` for the SSH client of this machine. It blocks
-    local_access:    takes the environment, and whether to search the files of this machine, too
-    read_past:       reads the logs of the members from a time until now, and ends by closing an observer. There can
-                     be no observation at all. Raises `FilesError`
+    Attributes:
+        open_session: Prepares a session that can also hash the member's data.
+        ssh_check_steps: Yields the steps of the connection check that lead to a member with an `ssh://` address.
+        keep_logins: Keeps the SSH logins of a cluster while its context is open, so that the user is asked only once.
+        check_ssh: The step of `doctor` for the SSH client of this machine. It blocks.
+        local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
+            this machine, too.
+        read_past: Reads the logs of the members from a time until now, and ends by closing an observer. There can be no
+            observation at all. Raises `FilesError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]

@@ -30,6 +30,17 @@ class AtomicFile:
 
     Without `commit` the temporary file is deleted, and an existing file stays unchanged. Only the user can read a
     new file. All methods raise OSError; `write_error` turns it into a sentence.
+
+    Within the `with` block, write the content, then call `sync` and `commit`.
+
+    Args:
+        path: The file to create or replace. Its folder must exist. For a link, the link's target is replaced.
+
+    Attributes:
+        file: The open temporary file, for writing bytes.
+
+    Raises:
+        OSError: `path` is a folder, a device or a pipe, or a writer holds its `WriterLock`.
     """
 
     def __init__(self, path: Path) -> None:

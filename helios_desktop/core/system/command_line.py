@@ -35,9 +35,21 @@ class Group(Command, click.Group):
 
 
 def run_program(program: click.Command, name: str, arguments: Sequence[str] | None, **extra: Any) -> Any:
-    """Run a program and return its result. `extra` is passed to its context.
+    """Run a click command, and leave the printing of errors to the caller.
 
-    Raises `click.ClickException` and `click.Abort`, and SystemExit after shell completion.
+    Args:
+        program: The top-level command.
+        name: The program's name, for the usage text and for shell completion.
+        arguments: The command line without the program's name; None for `sys.argv[1:]`.
+        **extra: Passed to the command's `click.Context`.
+
+    Returns:
+        The result of the command, or the exit code after an option such as `--help`.
+
+    Raises:
+        click.ClickException: The command line is invalid, or the command has failed.
+        click.Abort: The user has interrupted the command.
+        SystemExit: The shell asked for completion, which is done.
     """
     variable = completion_variable(name)
     if not os.environ.get(variable):

@@ -31,7 +31,10 @@ def size_of(path: Path) -> int:
 
 
 def beside(path: Path, ending: str) -> Path:
-    """Return an unused hidden name in the same folder. It is never too long."""
+    """Return a random hidden path in the folder of `path`, with a suffix such as ".part". No file is created.
+
+    The name is never too long for the file system.
+    """
     # A name can have 255 bytes, and a character up to 4.
     return path.with_name(f".{path.name[:40]}.{secrets.token_hex(4)}{ending}")
 
@@ -60,7 +63,15 @@ def move_existing(path: Path) -> Path | None:
 
 
 def restore_moved(old: Path, path: Path) -> bool:
-    """Undo `move_existing`. Return False if it fails, or if there is a new file at `path`."""
+    """Undo `move_existing`.
+
+    Args:
+        old: The hidden path that `move_existing` returned.
+        path: The original path.
+
+    Returns:
+        False if renaming fails, or if there is a new file at `path`.
+    """
     if path.exists():
         return False
     try:
@@ -71,7 +82,11 @@ def restore_moved(old: Path, path: Path) -> bool:
 
 
 class WriterLock:
-    """Makes sure that a file has one writer. The system releases the lock when the process ends."""
+    """Makes sure that a file has one writer. The system releases the lock when the process ends.
+
+    Args:
+        path: The file to protect. The lock is a second file with the suffix ".lock".
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = Path(f"{path}{LOCK}")
@@ -79,7 +94,14 @@ class WriterLock:
         self._inode: tuple[int, int] | None = None
 
     def acquire(self) -> bool:
-        """Acquire the lock, or keep it. Return False if another process has it. Creates the folder. Raises OSError."""
+        """Acquire the lock without waiting, or keep it. Creates the folder if necessary.
+
+        Returns:
+            False if another writer holds the lock.
+
+        Raises:
+            OSError: The folder or the lock file cannot be created.
+        """
         # Imported in the writer's thread, so that the window opens sooner.
         from filelock import FileLock, Timeout  # noqa: PLC0415 - see above
 
@@ -105,7 +127,7 @@ class WriterLock:
 
 
 def is_locked(path: Path) -> bool:
-    """Return whether a process is writing to this file. Raises OSError."""
+    """Return whether any process, including this one, holds the `WriterLock` of this file. Raises OSError."""
     if not Path(f"{path}{LOCK}").exists():
         return False
     lock = WriterLock(path)
@@ -116,7 +138,7 @@ def is_locked(path: Path) -> bool:
 
 
 def remove_lock(path: Path) -> None:
-    """Delete the lock file. Nothing may hold the lock."""
+    """Delete the lock file that belongs to `path`, and ignore errors. No process must hold the lock."""
     with suppress(OSError):
         Path(f"{path}{LOCK}").unlink(missing_ok=True)
 

@@ -22,7 +22,17 @@ else:
     import termios
 
     async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
-        """Write the text, and return the next line without its end; "" at the end of the input."""
+        """Show a prompt, and read one line from the terminal. Input from before the prompt is discarded.
+
+        Args:
+            descriptor: The file descriptor of the terminal.
+            out: The stream for the prompt.
+            text: The prompt.
+            is_secret: Whether to hide what the user types.
+
+        Returns:
+            The line without its end; "" at the end of the input, or if the terminal was closed.
+        """
         loop, is_readable, line = asyncio.get_running_loop(), asyncio.Event(), b""
         try:
             with _line_input(descriptor, echoes=not is_secret):

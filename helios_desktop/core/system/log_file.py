@@ -42,7 +42,12 @@ def log_path() -> Path:
 
 @contextmanager
 def logging_to(path: Path, level: str) -> Iterator[None]:
-    """Write the program's log records from this level on to `path`. If that is not possible, there is no log."""
+    """Append the program's log records to a file within the `with` block.
+
+    Args:
+        path: The log file. Its folder is created. If the file cannot be opened, the records are discarded.
+        level: The lowest level to write; one of `LEVELS`.
+    """
     handler: logging.Handler
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -37,7 +37,7 @@ def split_command(command: str) -> list[str]:
 
 
 def join_command(words: Iterable[str]) -> str:
-    """Return a command for a shell on this machine: PowerShell on Windows. The words may be hostile."""
+    """Quote and join words, which can be untrusted, into a command for a POSIX shell, or PowerShell on Windows."""
     if not IS_WINDOWS:
         return shlex.join(words)
     # PowerShell also ends a text at typographic quotes.

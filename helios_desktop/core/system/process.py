@@ -20,7 +20,11 @@ _SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWO
 
 
 def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
-    """Remove passwords and tokens from `environment`, so that no child process inherits them. Return them."""
+    """Remove passwords and tokens from `environment`, so that no child process inherits them.
+
+    Returns:
+        The removed values by the name of their variable, such as HELIOS_PASSWORD.
+    """
     return {name: environment.pop(name) for name in list(environment) if _SECRET_VARIABLE.fullmatch(name)}
 
 
@@ -76,7 +80,13 @@ def raise_open_files() -> None:
 
 
 def send_datagram(path: str, message: bytes, timeout_s: float) -> None:
-    """Send a message to a unix socket, such as systemd's. Errors are ignored, and Windows sends nothing."""
+    """Send a message to a unix socket, such as systemd's. Errors are ignored, and Windows sends nothing.
+
+    Args:
+        path: The socket's path. An abstract name begins with a null character.
+        message: The content of one datagram.
+        timeout_s: How long the call can block if the receiver's queue is full.
+    """
     if sys.platform != "win32":
         with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
             connection.settimeout(timeout_s)
@@ -84,7 +94,12 @@ def send_datagram(path: str, message: bytes, timeout_s: float) -> None:
 
 
 def end_process_group(group: int, *, kills: bool) -> None:
-    """Send SIGKILL or SIGTERM to the processes of a group, if any are left. Windows has no such groups."""
+    """Signal the processes of a group to end, if any are left. Does nothing on Windows, which has no such groups.
+
+    Args:
+        group: The id of the process group.
+        kills: True sends SIGKILL, False sends SIGTERM.
+    """
     if sys.platform != "win32":
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(group, signal.SIGKILL if kills else signal.SIGTERM)

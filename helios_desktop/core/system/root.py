@@ -49,9 +49,12 @@ def is_root() -> bool:
 
 
 def use_own_folders(program: str) -> None:
-    """As root, ignore each variable that names a folder which another user can change, and say so on stderr.
+    """As root, stop using home, XDG and temporary folders that another user can change, and say so on stderr.
 
-    This changes the environment, so that it also holds for Qt, the keyring and the alert command.
+    This changes `os.environ`, so that it also holds for Qt, the keyring and the alert command.
+
+    Args:
+        program: The program's name, with which the message begins.
     """
     if not is_root():
         return
@@ -77,7 +80,10 @@ def is_trusted(path: Path) -> bool:
 
 
 def check_trusted(path: Path) -> None:
-    """Raise `UntrustedError` unless `is_trusted`. Call it before a file decides what the program does."""
+    """As root, raise `UntrustedError` if another user can change the file, or a folder or link that leads to it.
+
+    Call it before a file decides what the program does.
+    """
     if is_root() and (part := _shared_part(path)) is not None:
         raise UntrustedError(f"another user can change {part}")
 

@@ -88,7 +88,11 @@ def _x11_problem() -> str:
 
 
 def missing_libraries() -> dict[str, str]:
-    """Return the missing libraries that Qt needs with the current environment, and the package of each."""
+    """Return the libraries that Qt needs with the current environment, but that cannot be loaded.
+
+    Returns:
+        The package to install, by the library's file name, such as `{"libGL.so.1": "libgl1"}`. Empty except on Linux.
+    """
     if sys.platform != "linux":
         return {}
     needed = _ALWAYS | next((more for name, more in _BY_PLATFORM.items() if qt_platform().startswith(name)), {})
@@ -96,7 +100,7 @@ def missing_libraries() -> dict[str, str]:
 
 
 def package_manager() -> str | None:
-    """Return the package manager of this system, or None if it is none of the known ones."""
+    """Return "apt-get", "dnf" or "pacman", whichever is installed; None on other systems."""
     return next(filter(shutil.which, _INSTALL), None)
 
 
@@ -106,7 +110,12 @@ def package_here(names: tuple[str, str, str]) -> str:
 
 
 def install_command(packages: Iterable[str], *, prefix: str = "sudo ") -> str:
-    """Return the shell command that installs these packages. On an unknown system, return Debian's and say so."""
+    """Return the shell command that installs packages. An unknown system gets Debian's command, with a comment.
+
+    Args:
+        packages: The names on this system, from `package_here`. Duplicates are left out.
+        prefix: Put before each call of the package manager; "" for root.
+    """
     manager = package_manager()
     commands = " && ".join(prefix + command for command in _INSTALL[manager or "apt-get"])
     return f"{commands} {' '.join(dict.fromkeys(packages))}{'' if manager else '  # on Debian or Ubuntu'}"

@@ -30,7 +30,10 @@ def error_name(error: BaseException) -> str:
 
 
 async def shielded(future: asyncio.Future[T]) -> T:
-    """Like `asyncio.shield`, which since Python 3.14 logs a later exception even if another task handles it."""
+    """Return the result of a future, which continues if this task is cancelled.
+
+    This replaces `asyncio.shield`, which since Python 3.14 logs a later exception even if another task handles it.
+    """
     if not future.done():
         await asyncio.wait({future})
     return future.result()
@@ -50,7 +53,12 @@ async def uninterrupted(work: Awaitable[object]) -> None:
 
 
 class Tasks:
-    """Runs coroutines on the running loop. `failed` is called with their exceptions, but not if they are cancelled."""
+    """Runs independent coroutines on the running loop. If one fails, the others continue. Call `close` at the end.
+
+    Args:
+        failed: Called with the exception of each task that fails, but not after a cancellation. By default, the loop's
+            exception handler gets the exception.
+    """
 
     def __init__(self, failed: Callable[[BaseException], None] = report_error) -> None:
         self._failed = failed
@@ -90,7 +98,11 @@ class Tasks:
 
 
 class LatestTask:
-    """At most one of `tasks` at a time, for work that a newer request makes useless."""
+    """Runs only the latest coroutine, for work that a newer request makes useless.
+
+    Args:
+        tasks: Owns the started tasks: it reports their failures, and cancels them when it is closed.
+    """
 
     def __init__(self, tasks: Tasks) -> None:
         self._tasks = tasks
@@ -118,6 +130,13 @@ async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> Async
     """Run a coroutine until the block is left. If it fails, the block is cancelled and raises its exception.
 
     Unlike a task group, this wraps no exception in an `ExceptionGroup`, and never forgets that it was cancelled.
+
+    Args:
+        coroutine: The background work. At the end of the block, it is cancelled and awaited.
+        name: The name of the task, for the log.
+
+    Yields:
+        The running task. If it returns early, the block continues.
     """
     owner = asyncio.current_task()
     cancellations = 0 if owner is None else owner.cancelling()
@@ -164,10 +183,12 @@ async def keep_running(
 ) -> None:
     """Call `run` until it returns. After an exception, log it, and call `run` again after a pause.
 
-    The pause doubles up to `MAX_PAUSE_S` while the failures continue; only the first of them is reported in full.
+    The pause doubles up to `MAX_PAUSE_S` while the failures continue; only the first failure is reported in full.
 
-    name:       what runs, for the log
-    on_failure: is called with the exception and the pause in seconds
+    Args:
+        run: Creates the coroutine for each attempt.
+        name: What runs, for the log, such as "accepting connections".
+        on_failure: Called after each failure, with the exception and the pause in seconds.
     """
     loop, owner = asyncio.get_running_loop(), asyncio.current_task()
     pause_s = 0.0

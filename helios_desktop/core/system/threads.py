@@ -25,11 +25,14 @@ is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", defaul
 
 
 async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
-    """Return the result of `call`. If this task is cancelled, set `is_cancelled` for the call, and wait for its end.
+    """Run a blocking call in a thread, and return its result or raise its exception.
 
-    Whenever the call checks `is_cancelled`, the event loop has priority.
+    If this task is cancelled, `is_cancelled.get()()` becomes True within the call, and the task waits for the call to
+    end. Whenever the call makes that check, the event loop has priority.
 
-    should_stop: another reason to set `is_cancelled`
+    Args:
+        call: The blocking work.
+        should_stop: Returns True if the call should stop for another reason. It is called in the thread.
     """
     loop, cancelled = asyncio.get_running_loop(), threading.Event()
 
@@ -77,8 +80,12 @@ async def run_with_progress(
 ) -> T:
     """Run `work` with `in_thread`, and return its result.
 
-    `work` receives two functions and should call both many times per second: the first with its progress from 0 to 1,
-    the second to find out whether to stop. `progress` is called in the event loop, about 20 times per second.
+    Args:
+        work: Receives two functions, and should call both many times per second: the first with its progress from 0 to
+            1, the second to find out whether to stop.
+        progress: Called in the event loop with the progress, up to about 20 times per second.
+        should_stop: Returns True if the work should stop although this task was not cancelled. It is called in the
+            thread.
     """
     loop = asyncio.get_running_loop()
     last_report_s = 0.0

@@ -20,7 +20,7 @@ INNER_FRAMES: Final = 40
 
 
 def error_identity(error: BaseException) -> str:
-    """Return the type of the error and the line that raised it, which are equal for the same error."""
+    """Return a key for recognising a repeated error: its type and the line of code that raised it."""
     frames = _frames(error.__traceback__)
     return f"{error_kind(error)} {frames[-1] if frames else ''}"
 
@@ -38,7 +38,7 @@ def error_kind(error: BaseException) -> str:
 
 
 def error_text(error: BaseException) -> str:
-    """Return the error and its causes with their tracebacks, the last error first."""
+    """Return the types and tracebacks of an error and its causes, without the messages, which can hold secrets."""
     return "\n".join(_error_lines(error)) + "\n"
 
 

@@ -7,7 +7,7 @@ DISTRIBUTION: Final = "helios-desktop"
 
 
 def program_version() -> str:
-    """Return the installed version."""
+    """Return the installed version; "unknown" if the package is not installed."""
     # Importing this takes a tenth of the time until the window opens, and nothing else needs it.
     from importlib.metadata import PackageNotFoundError, version  # noqa: PLC0415 - see above
 

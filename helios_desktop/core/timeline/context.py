@@ -93,9 +93,13 @@ def note_row(note: Note) -> Row:
 
 
 class Context:
-    """Collects events and states, and makes rows of them.
+    """Collects events and states, and makes the rows that depend on more than one event.
 
-    first_ns: when the first observation was received; None while there is none
+    Args:
+        is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."
+
+    Attributes:
+        first_ns: When the first observation was received. The caller sets it; while it is None, there is no start row.
     """
 
     def __init__(self, *, is_recorded: bool) -> None:
@@ -117,7 +121,12 @@ class Context:
         return self._elected.keys()
 
     def add(self, number: int, event: Event) -> None:
-        """Take note of an event, if it matters here. Incidents from before the first event have the number -1."""
+        """Remember an event about an incident, a won election or one of `CONTEXT_TYPES`. Others are ignored.
+
+        Args:
+            number: The number of the event in the log; -1 for an incident from before the first event.
+            event: The event. Per incident, the event with the highest number counts.
+        """
         body = event.body
         if isinstance(body, Incident):
             if number >= self._incidents.get(body.key, (-1,))[0]:
@@ -133,7 +142,12 @@ class Context:
         self._settled_for = None
 
     def set_runs(self, ends: Iterable[ClusterState], missing: Sequence[MissingSpan]) -> None:
-        """Take note of the last state of each run that is over, and of the gaps. Call it before adding their events."""
+        """Replace what is known about the finished runs. Call it before adding their events.
+
+        Args:
+            ends: The last state of each finished run, oldest first.
+            missing: The periods that were not recorded.
+        """
         self._missing, self._settled_for, self._ends_ns, self._blind = missing, None, [], {}
         for state in ends:
             if not self._ends_ns:
@@ -145,7 +159,7 @@ class Context:
         self._ends_ns.sort()
 
     def keep(self, is_kept: Callable[[int], bool]) -> None:
-        """Forget the events that were deleted."""
+        """Forget each event for whose number `is_kept` returns False."""
         for known in (self._events, self._elected):
             for number in [number for number in known if not is_kept(number)]:
                 del known[number]
@@ -155,7 +169,12 @@ class Context:
             self._settled_for = None
 
     def rows(self, live: ClusterState | None, now_ns: int) -> list[Row]:
-        """Return the rows, in no order. Unless something has changed, only those that last are made again."""
+        """Return the rows, in no order. Unless something has changed, only those that last are made again.
+
+        Args:
+            live: The current state of a live cluster; None for a file.
+            now_ns: The current time, which ends the durations of the rows that still last.
+        """
         lasting = [row for known in open_rows(live, now_ns) for row in rows_of_incident(known)] if live else []
         shape = (
             self.first_ns,

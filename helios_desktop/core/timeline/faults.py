@@ -20,7 +20,7 @@ END_UNKNOWN: Final = "Its end was not recorded."
 
 
 def rows_of_incident(known: IncidentRow) -> Iterator[Row]:
-    """Yield the rows of its faults and outages."""
+    """Yield one row per fault of an incident, then one row per outage."""
     shown = known.incident if known.is_open else known.incident.cut_off(known.last_ns)
     name = f"{shown.subject} {shown.opened_ns}"
     repeats = Counter[tuple[str, str]]()

@@ -32,7 +32,16 @@ class FilterTextError(ValueError):
 
 
 def parse_filter(text: str) -> EventFilter:
-    """Return what the text selects. Raises `FilterTextError`, and `PatternError` for an invalid regular expression."""
+    """Parse the text of the timeline's filter.
+
+    Args:
+        text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, and a `/regular expression/`. A leading
+            `-` excludes a word or the named values. A time without a zone is in UTC. "" selects everything.
+
+    Raises:
+        FilterTextError: A severity, a topic or a time is invalid.
+        PatternError: The regular expression is invalid.
+    """
     words: list[str] = []
     hidden: list[str] = []
     pattern = ""
@@ -100,7 +109,15 @@ def filter_text(event_filter: EventFilter) -> str:
 
 
 def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]:
-    """Return whole texts that continue the last word: a key, or after its colon one of its `values`."""
+    """Complete the last word of a filter text with a key, or after the colon with a value.
+
+    Args:
+        text: What the user has typed so far.
+        values: The possible values by key, such as `{"node": ["node1"]}`. Types, severities and topics are built in.
+
+    Returns:
+        The whole text for each completion, not only the last word.
+    """
     before, space, last = text.rpartition(" ")
     sign, word = ("-", last[1:]) if last.startswith("-") else ("", last)
     key, colon, typed = word.partition(":")

@@ -104,7 +104,13 @@ def _summary(rows: Sequence[Row], zone: Zone) -> Row:
 
 
 def day_heading(row: Row, above: Row | None, zone: Zone) -> str:
-    """Return the heading above a row, such as `29 Dec`; "" if the row above it is of the same day."""
+    """Return the heading above a row, such as `29 Dec`; "" if the row above is of the same day.
+
+    Args:
+        row: The row that may begin a day.
+        above: The row above it in the list; None for the top row, which always has a heading.
+        zone: The time zone that defines midnight.
+    """
     if above is not None and date_text(above.at_ns, zone) == date_text(row.at_ns, zone):
         return ""
     return day_text(row.at_ns, zone)

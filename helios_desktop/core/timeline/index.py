@@ -35,7 +35,7 @@ _MAX_CACHED_ROWS: Final = 2_000
 
 
 def without_range(chosen: EventFilter) -> EventFilter:
-    """Return the filter for all times."""
+    """Return a copy of the filter without its time range."""
     return replace(chosen, since_ns=None, until_ns=None)
 
 
@@ -46,9 +46,15 @@ def _range_ns(chosen: EventFilter) -> tuple[int, int]:
 
 
 class EventIndex:
-    """All events except the periodic messages in chunks, and those of `CONTEXT_TYPES`, in the order of time.
+    """An index of events by time, without `CONTEXT_TYPES` and the periodic messages that are only in chunks.
 
-    It remembers which of them match the last filter, so that asking again for another range costs little.
+    It remembers which events match the last filter, so that asking again for another range costs little.
+
+    Args:
+        reader: The file from which events are read if they are not in memory; None if there is no file.
+
+    Attributes:
+        kept: The events in memory.
     """
 
     def __init__(self, reader: JournalReader | None) -> None:
@@ -60,7 +66,7 @@ class EventIndex:
         self._rows: dict[int, Row] = {}
 
     def add(self, events: Sequence[tuple[int, Event]]) -> None:
-        """Add events from memory, or replace those with the same numbers."""
+        """Add (number, event) pairs from memory. An event with a known number replaces the earlier event."""
         for number, event in events:
             self.kept.put(number, event)
             self._rows.pop(number, None)
@@ -69,7 +75,13 @@ class EventIndex:
         )
 
     def add_stored(self, reader: JournalReader, first: int, end: int) -> None:
-        """Add the events in [first, end) from the journal's table. One that is in memory may be more complete."""
+        """Index events from the journal's table, except those in memory, which may be more complete.
+
+        Args:
+            reader: The journal or recording.
+            first: The number of the first event.
+            end: The number after that of the last event.
+        """
         heads = event_heads(reader, first, end)
         self._insert((*head[:4], False) for head in heads if self.kept.get(head[1]) is None)
 
@@ -92,7 +104,13 @@ class EventIndex:
         self._entries = np.hstack((known[:, :place], end))
 
     def keep(self, is_kept: Callable[[int], bool], below: int, *, only_in_chunks: bool = False) -> None:
-        """Forget the events below a number that are not kept."""
+        """Remove the entries of events that are no longer kept.
+
+        Args:
+            is_kept: Returns whether the event with a number stays.
+            below: Only events with a lower number are checked.
+            only_in_chunks: Check only the periodic messages.
+        """
         entries = self._entries
         places = np.flatnonzero((entries[_NUMBER] < below) & (entries[_IS_IN_CHUNK] >= only_in_chunks))
         gone = [not is_kept(number) for number in entries[_NUMBER, places].tolist()]
@@ -100,7 +118,7 @@ class EventIndex:
             self._entries = np.delete(entries, places[gone], axis=1)
 
     def rows(self, kinds: Collection[RowKind], chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
-        """Yield the matching rows."""
+        """Yield the rows of `kinds` that match `chosen`, oldest first, or newest first if `is_backwards`."""
         places = self._places(kinds, chosen)[:: -1 if is_backwards else 1]
         for first in range(0, len(places), _BATCH):
             some = places[first : first + _BATCH]
@@ -109,7 +127,7 @@ class EventIndex:
             yield from [self._rows[number] for number in numbers]
 
     def counts(self, kinds: Collection[RowKind], chosen: EventFilter) -> Counter[RowKind]:
-        """Return how many rows of these kinds match."""
+        """Return, for each of `kinds`, how many rows match the filter."""
         places = self._places(kinds, chosen)
         unknown = places[self._entries[_MATCH, places] == _UNKNOWN]
         for first in range(0, len(unknown), _BATCH):
@@ -118,7 +136,7 @@ class EventIndex:
         return Counter(dict(zip(_KINDS, np.bincount(codes).tolist(), strict=False)))
 
     def count_among(self, numbers: Collection[int], kind: RowKind, chosen: EventFilter) -> int:
-        """Return how many of the events with these numbers have a matching row of this kind."""
+        """Return how many of the events with these `numbers` have a row of `kind` that matches `chosen`."""
         self.counts({kind}, chosen)  # decides which of them match
         return int(np.isin(self._entries[_NUMBER, self._places({kind}, chosen)], list(numbers)).sum())
 
@@ -171,7 +189,11 @@ class EventIndex:
 
 
 class PeriodicMessages:
-    """The periodic messages below the number `end`, which are only in the chunks of a journal."""
+    """Reads the periodic messages, which a journal has only in its chunks.
+
+    Attributes:
+        end: Only messages with a lower event number are read. It is 0 until the caller sets it.
+    """
 
     def __init__(self, reader: JournalReader) -> None:
         self.end = 0
@@ -186,7 +208,7 @@ class PeriodicMessages:
         self._chunks = None
 
     def rows(self, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
-        """Yield the matching rows with their events."""
+        """Yield the matching rows with their events, oldest first, or newest first if `is_backwards`."""
         chunks = self._within(chosen)
         for chunk in reversed(chunks) if is_backwards else chunks:
             for row, event in self._matches(chunk, without_range(chosen), is_backwards=is_backwards):
@@ -194,7 +216,7 @@ class PeriodicMessages:
                     yield row, event
 
     def count(self, chosen: EventFilter) -> int:
-        """Return how many match. If it is cancelled, the next call continues."""
+        """Return how many messages match. After a cancelled call, the next one with that filter resumes the count."""
         if (timeless := without_range(chosen)) != self._filter:
             self._filter, self._counts = timeless, {}
         total, (since_ns, until_ns) = 0, _range_ns(chosen)

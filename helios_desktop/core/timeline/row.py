@@ -58,21 +58,32 @@ Position = tuple[int, int, str]
 
 
 class Row(Struct, frozen=True, kw_only=True):
-    """One row. All texts are single lines without control characters, with the full names of the nodes.
+    """One row of the timeline.
 
-    key:         identifies it, also while its text, its time or its kind changes
-    at_ns:       when it happened or began, by our clock
-    type:        that of its event; otherwise `fault`, `outage`, `pause`, `no_data`, `start` or `note`
-    nodes:       whom it is about; empty for the cluster
-    subject:     the beginning of its sentence; rest: the end, which is less important, or ""
-    duration:    `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if it has none
-    duration_ns: how long it lasted at least; None for a moment
-    is_by_then:  it was not observed when it happened, and is only known to have happened by `at_ns`
-    is_new_leader: its node became leader
-    term:        that of a change of role, if it is known
-    back_ns:     when the node of a fault took part again; None unless it was lost, and its return was seen
-    event:       the number of the event that it stands for; observer: the server that reported that
-    incident:    that of its `fault` or its `outage`
+    All texts are single lines without control characters, with the full names of the nodes.
+
+    Attributes:
+        key: Identifies the row, also while its text, its time or its kind changes.
+        at_ns: When it happened or began, in nanoseconds since the epoch by the monitor's clock.
+        kind: The category by which a `Query` selects the row.
+        type: The type of its event; otherwise `fault`, `outage`, `pause`, `no_data`, `start` or `note`.
+        severity: How much attention the row needs.
+        nodes: The nodes that the row is about; empty for the cluster.
+        subject: The beginning of the sentence.
+        rest: The less important end of the sentence, or "".
+        duration: `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if no duration is shown.
+        duration_ns: The minimum duration; None for a point in time.
+        is_lasting: Whether it is still going on.
+        is_by_then: The change was not observed when it happened, and is only known to have happened by `at_ns`.
+        is_new_leader: Whether the node became leader.
+        term: The term of a change of role; None if unknown.
+        back_ns: When the node of a fault took part again; None unless the node was lost and its return was seen.
+        event: The number of the row's event, for `Timeline.event`; None if the row has no event.
+        observer: The server that reported the event, or "".
+        incident: The incident to which `fault` or `outage` belongs.
+        fault: The fault of a `fault` row.
+        outage: The outage of an `outage` or `pause` row.
+        note: The note or bookmark of a `note` row.
     """
 
     key: str
@@ -114,7 +125,7 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def position(self) -> Position:
-        """Its place in the timeline."""
+        """The sort key and paging cursor: time, event number (-1 without an event) and key."""
         return self.at_ns, -1 if self.event is None else self.event, self.key
 
     def overlaps(self, chosen: EventFilter) -> bool:
@@ -124,9 +135,17 @@ class Row(Struct, frozen=True, kw_only=True):
         )
 
     def matches(self, chosen: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
-        """Return whether the filter selects it, whatever its time. Raises `PatternError`.
+        """Return whether a filter selects the row, ignoring the time range.
 
-        Words are also searched in the message of its `event`. A row without nodes and event concerns every node.
+        A row with neither nodes nor an event concerns every node.
+
+        Args:
+            chosen: The filter.
+            matcher: The `TextMatcher` of that filter.
+            event: The row's event, whose summary and raw message are searched too; None to search only the row.
+
+        Raises:
+            PatternError: The regular expression takes too long.
         """
         is_named = any(
             chosen.matches_names(node, self.observer) if self.event is not None else _has_node(chosen, node)
@@ -151,7 +170,12 @@ def _has_node(chosen: EventFilter, node: str) -> bool:
 
 
 class Query(Struct, frozen=True):
-    """Selects the rows of some kinds that match a filter. A row with a duration is in every range that it overlaps."""
+    """Selects the rows of some kinds that match a filter.
+
+    Attributes:
+        kinds: The kinds to list; empty for the default (see `listed_kinds`).
+        filter: The other conditions. A row with a duration is in every time range that it overlaps.
+    """
 
     kinds: frozenset[RowKind] = frozenset()
     filter: EventFilter = EventFilter()
@@ -163,7 +187,12 @@ class Query(Struct, frozen=True):
 
 
 def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
-    """Return the kind of an event, unless another row already says it (`context.py`)."""
+    """Return the default kind of an event's row. `Context` makes it a step if another row says the same.
+
+    Args:
+        event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.
+        is_derived: Whether the event was inferred, and no server reported it.
+    """
     if event_type == "connection" or (is_derived and event_type in _INFERRED_STEPS):
         return RowKind.STEPS
     return _KINDS.get(event_type, RowKind.OTHER)
@@ -176,7 +205,7 @@ def _is_new_leader(event: Event) -> bool:
 
 
 def event_row(number: int, event: Event) -> Row:
-    """Return the row of an event by itself."""
+    """Return the row of an event, without regard to other events. `number` is its number in the event log."""
     subject, rest = change_sentence(event)
     return Row(
         key=f"event {number}",

@@ -38,9 +38,14 @@ _FOR_CONTEXT: Final = (
 class LiveUpdate:
     """What a live cluster has reported since the last update. It can be passed to another thread.
 
-    events:        new and completed events with their numbers. All from `complete_from` to below `end` are among them
-    start:         the number of the first event since the monitor began
-    is_new_log:    the numbers have nothing to do with those of earlier updates
+    Attributes:
+        events: New and completed events, as (number, event) pairs.
+        start: The number of the first event since the monitor began.
+        complete_from: `events` has every event with a number in [complete_from, end).
+        end: The number that the next event will get.
+        is_new_log: Whether the numbers are unrelated to those of earlier updates.
+        state: The current state of the cluster.
+        now_ns: The time of the update, in nanoseconds since the epoch.
     """
 
     events: Sequence[tuple[int, Event]]
@@ -60,7 +65,13 @@ class LiveFeed:
         self._end = self._revision = self._last_ns = 0
 
     def take(self, log: EventLog, state: ClusterState, now_ns: int) -> LiveUpdate:
-        """Return the next update. Each one must be passed to the same `Timeline`, in order."""
+        """Return what is new since the last call. Pass every update to the same `Timeline`, in order.
+
+        Args:
+            log: The event log of the cluster. A different log than last time is read from its oldest event.
+            state: The current state of the cluster.
+            now_ns: The current time, in nanoseconds since the epoch.
+        """
         is_new = log is not self._log
         first = log.first if is_new else max(self._end, log.first)
         numbers = list(range(first, log.end))
@@ -76,6 +87,9 @@ class Timeline:
 
     It belongs to the thread of its reader, which it does not close. Calls raise as the reader does, also if their job
     is cancelled, and can then be repeated. Calls with a filter also raise `PatternError`.
+
+    Args:
+        reader: The journal or recording; None if all events come from live updates.
     """
 
     def __init__(self, reader: JournalReader | None = None) -> None:
@@ -96,9 +110,13 @@ class Timeline:
     # --- Following ----------------------------------------------------------------------------------------------------
 
     def update(self, live: LiveUpdate | None = None, notes: Sequence[Note] | None = None) -> None:
-        """Add what is new. Without `live`, the file has everything. Without `notes`, they are those of the file.
+        """Add what is new in the file and in a live cluster.
 
-        If this fails, `live` has still been taken, and the next call reads the rest.
+        If reading the file fails, `live` has still been applied, and the next call reads the rest.
+
+        Args:
+            live: The next update of a `LiveFeed`; None if there is no new update, or the file has everything.
+            notes: All notes and bookmarks; None to read them from the file.
         """
         if live is not None:
             self._take(live)
@@ -173,7 +191,13 @@ class Timeline:
     # --- Asking -------------------------------------------------------------------------------------------------------
 
     def newest(self, query: Query, limit: int, before: Position | None = None) -> list[Row]:
-        """Return the newest rows, or those next before a position, newest first."""
+        """Return a page of rows, newest first.
+
+        Args:
+            query: Selects the rows.
+            limit: The maximum number of rows.
+            before: The `Row.position` of the previous page's last row, which is excluded; None for the newest rows.
+        """
         if before is None:
             return list(islice(self._rows(query, query.filter, is_backwards=True), limit))
         until_ns = before[0] + 1 if query.filter.until_ns is None else min(before[0] + 1, query.filter.until_ns)
@@ -181,7 +205,13 @@ class Timeline:
         return list(islice(dropwhile(lambda row: row.position >= before, rows), limit))
 
     def oldest(self, query: Query, limit: int, after: Position | None = None) -> list[Row]:
-        """Return the oldest rows, or those next after a position, oldest first."""
+        """Return a page of rows, oldest first.
+
+        Args:
+            query: Selects the rows.
+            limit: The maximum number of rows.
+            after: The `Row.position` of the previous page's last row, which is excluded; None for the oldest rows.
+        """
         if after is None:
             return list(islice(self._rows(query, query.filter, is_backwards=False), limit))
         since_ns = after[0] if query.filter.since_ns is None else max(after[0], query.filter.since_ns)
@@ -189,7 +219,13 @@ class Timeline:
         return list(islice(dropwhile(lambda row: row.position <= after, rows), limit))
 
     def around(self, query: Query, at_ns: int, limit: int) -> list[Row]:
-        """Return at most `limit` rows after a time and as many until then, newest first."""
+        """Return the rows on both sides of a time, newest first.
+
+        Args:
+            query: Selects the rows.
+            at_ns: The time, in nanoseconds since the epoch. A row at exactly this time is on the older side.
+            limit: The maximum number of rows per side.
+        """
         position = at_ns + 1, -2, ""
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
@@ -262,7 +298,7 @@ def _count_chunks(reader: JournalReader, before: int) -> int:
 
 
 def read_timeline(reader: JournalReader) -> Timeline:
-    """Return the timeline of a file."""
+    """Return the timeline of a file, ready for queries. `reader` must stay open while the timeline is used."""
     timeline = Timeline(reader)
     timeline.update()
     return timeline

@@ -21,8 +21,11 @@ from helios_desktop.qt.live_settings import LiveSettings
 class ClusterAlert(Struct, frozen=True):
     """An alert, and the cluster that it is about.
 
-    event:   number of the event that shows it; None if there was none
-    is_seen: the user has opened the incidents of the cluster since it began
+    Attributes:
+        opened: The cluster.
+        alert: The active or resolved alert.
+        event: The number of the event that shows the alert; None if there was none.
+        is_seen: The user has opened the incidents of the cluster since the alert began.
     """
 
     opened: OpenCluster
@@ -47,9 +50,13 @@ class ClusterAlert(Struct, frozen=True):
 
 
 class Alerting(QObject):
-    """Checks each cluster of `fleet` until `stop`. Replays are not among them, so they cause no alerts.
+    """Tracks the alerts of all open clusters until `stop`. Replays cause no alerts.
 
-    `folder` is that of the journals.
+    Args:
+        fleet: The open clusters. Clusters that are opened later are tracked too.
+        settings: Supplies the current alert settings.
+        folder: The folder of the journals, which also has the notification logs.
+        now: Returns the local time.
     """
 
     notified = Signal(object)

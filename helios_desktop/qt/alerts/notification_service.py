@@ -27,10 +27,15 @@ _REASONS: Final[dict[type, str]] = {FileNotFoundError: "D-Bus is not running", T
 
 
 class NotificationService:
-    """Shows one notification per key: a new one replaces the previous one.
+    """Shows desktop notifications over D-Bus, one per key: a new notification replaces the previous one.
 
-    `clicked` is called with the key of a notification that was clicked. Use it on one loop, and `close` it there. Each
-    call raises `NoServiceError` if it fails for any reason; the next call tries again.
+    Use it on one loop, and `close` it there. `connect`, `show` and `withdraw` raise `NoServiceError` if they fail for
+    any reason; the next call tries again.
+
+    Args:
+        program: The name of the desktop entry, without `.desktop`.
+        icon: The absolute path of the program's icon.
+        clicked: Called with the key of a notification that was clicked.
     """
 
     def __init__(self, program: str, icon: Path, clicked: Callable[[Any], None]) -> None:
@@ -42,7 +47,11 @@ class NotificationService:
         self._bus: MessageBus | None = None
 
     async def connect(self) -> None:
-        """Check whether a notification service responds."""
+        """Check whether a notification service responds.
+
+        Raises:
+            NoServiceError: No service responds.
+        """
         async with self._connected() as bus:
             await _has_markup(bus)
 
@@ -112,10 +121,14 @@ class NotificationService:
 
 
 def notify_message(program: str, icon: Path, notice: Notice, replaces: int, *, has_markup: bool) -> Message:
-    """Return the call that shows a notification.
+    """Return the D-Bus call `Notify` that shows a notification.
 
-    replaces:   number of the notification to replace, 0 for none
-    has_markup: the service interprets markup, so text from a server must be escaped
+    Args:
+        program: The name of the desktop entry, without `.desktop`.
+        icon: The absolute path of the program's icon.
+        notice: The texts, the urgency and the sound.
+        replaces: The service's ID of the notification to replace; 0 for none.
+        has_markup: The service interprets markup, so text from a server must be escaped.
     """
     hints = {
         "urgency": Variant("y", _URGENCIES[notice.urgency]),

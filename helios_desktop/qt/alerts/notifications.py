@@ -84,7 +84,14 @@ def notification_body(alert: Alert, style: TimeStyle) -> str:
 
 
 def notice_of(alert: Alert, cluster: str, style: TimeStyle, *, has_sound: bool) -> Notice:
-    """Return the notification for an alert. A resolved alert makes no sound."""
+    """Return the notification for an alert.
+
+    Args:
+        alert: The active or resolved alert.
+        cluster: The name of the cluster, for the title.
+        style: The time format.
+        has_sound: The user wants sounds. A resolved alert never makes a sound.
+    """
     level = level_of(alert)
     sound = _SOUNDS.get(level, "") if has_sound else ""
     return Notice(
@@ -112,9 +119,13 @@ class NotificationBackend(Protocol):
 
 
 class DesktopNotifications:
-    """Shows the alerts of `alerting` after `begin`.
+    """Shows alerts as desktop notifications, after `begin`.
 
-    Without a working service, `fallback` is called with the notification. It returns False if it has no tray.
+    Args:
+        alerting: Reports the alerts.
+        fallback: Called with the key and the notification if no service works. Returns False if it has no tray.
+        settings: Supplies the time format, and whether to play sounds.
+        tasks: Runs the calls to the service.
     """
 
     def __init__(
@@ -134,7 +145,7 @@ class DesktopNotifications:
         self._shown: dict[_Key, ClusterAlert] = {}
 
     def begin(self, service: NotificationBackend | None) -> None:
-        """Show new alerts, and check now whether notifications work here."""
+        """Show new alerts from now on, and check whether `service` works. With None, only the fallback is used."""
         self._service = service
         self._alerting.notified.connect(self._notify)
         self._alerting.closed.connect(self._withdraw_all)

@@ -21,7 +21,14 @@ _MESSAGE_MS: Final = 10_000
 
 
 class Tray(QObject):
-    """Visible after `set_enabled(True)` if the system has a tray. It is updated once per second."""
+    """The tray icon with the worst health of all clusters, updated once per second.
+
+    It is visible after `set_enabled(True)` if the system has a tray.
+
+    Args:
+        opened: Returns the open clusters.
+        count: Returns the number of open alerts.
+    """
 
     window_requested = Signal()
     """Bring the window to the front."""

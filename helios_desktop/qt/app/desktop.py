@@ -62,9 +62,11 @@ class Screenshot:
 class StartOptions:
     """How the app is started.
 
-    resolve:    returns the cluster that `request` names; it can ask for a password, and raises `ResolveError`
-    theme:      "dark" or "light"; None for the one in the settings
-    screenshot: None for a window on the screen
+    Attributes:
+        request: What the command line asks to open.
+        resolve: Returns the cluster that `request` names. It can ask for a password, and raises `ResolveError`.
+        theme: "dark" or "light"; None for the theme in the settings.
+        screenshot: None for a window on the screen.
     """
 
     request: OpenRequest
@@ -76,8 +78,13 @@ class StartOptions:
 def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
     """Open the window, wait until it is closed, and return the exit code.
 
-    If the app is already running, its window opens what `start` names. `opened` is called with the new window.
-    Raises `StartError` and `ResolveError`.
+    Args:
+        start: What to open. If the app is already running, its window opens this instead, and the exit code is 0.
+        opened: Called with the new window before it is shown.
+
+    Raises:
+        StartError: The files cannot be opened, or the screenshot cannot be written.
+        ResolveError: The cluster on the command line cannot be resolved.
     """
     app = QApplication([PROGRAM])
     app.setApplicationName(PROGRAM)

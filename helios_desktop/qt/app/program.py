@@ -31,11 +31,19 @@ _RETENTION_INTERVAL_S: Final = 3_600.0
 
 
 class Program:
-    """Watches any number of clusters at the same time, and records each into `journals`.
+    """Monitors and records any number of clusters at the same time.
 
-    demo_options: for the demo cluster, the next time it is started
-    scratch: a temporary folder, which the caller removes
-    limits:  the retention settings; called by the threads that write journals
+    Args:
+        demo_options: Used the next time the demo cluster is started.
+        now_ns: Returns the time in epoch nanoseconds.
+        saved_clusters: Also receives changes of a saved cluster's subscriptions and login path.
+        secrets: The saved passwords and tokens.
+        journals: The folder into which the clusters are recorded.
+        scratch: A temporary folder, which the caller removes.
+        limits: Returns the retention settings. The threads that write journals call it.
+
+    Attributes:
+        fleet: Opens and closes the clusters.
     """
 
     def __init__(
@@ -62,7 +70,19 @@ class Program:
         self._opener = Opener(scratch)
 
     async def open_recording(self, path: Path, *, reanalyzes: bool, run: RunJob) -> tuple[Replay, str]:
-        """Open a recording like `Opener.open`. The caller closes the replay."""
+        """Open a recording with `Opener.open`.
+
+        Args:
+            path: The recording.
+            reanalyzes: Analyze the recorded messages again.
+            run: Runs a long job, such as `ProgressDialog.run`.
+
+        Returns:
+            The replay, which the caller closes, and a warning for the user, "" for none.
+
+        Raises:
+            RecordingError: The file cannot be read.
+        """
         return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes, run=run)
 
     async def apply_retention(self) -> NoReturn:
@@ -73,7 +93,7 @@ class Program:
             await asyncio.sleep(_RETENTION_INTERVAL_S)
 
     def asking(self, config: ClusterConfig) -> ClusterConfig:
-        """Return the configuration with the way in which this program asks the user."""
+        """Return `config` with its `ask` function from `ask_for`; unchanged if `ask_for` is None."""
         return config if self.ask_for is None else replace(config, ask=self.ask_for(config))
 
     async def _watch(self, config: ClusterConfig, show: OnMonitor, on_message: OnMessage) -> None:

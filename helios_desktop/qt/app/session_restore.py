@@ -33,8 +33,9 @@ FIRST_CLUSTER_S: Final = 1.0
 class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster of the last session.
 
-    saved_cluster: how to connect; if it has an id, the saved one is used. None for the demo cluster
-    is_shown:      whether the window showed it last
+    Attributes:
+        saved_cluster: How to connect; None for the demo. If it has an ID, the current saved cluster of that ID is used.
+        is_shown: The window showed this cluster last.
     """
 
     saved_cluster: SavedCluster | None = msgspec.field(name="profile", default=None)
@@ -42,9 +43,11 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
 
 
 class LastSession(Struct, frozen=True, omit_defaults=True):
-    """The clusters of the last session, in their order. It has no secrets.
+    """The contents of the session file. It has no secrets.
 
-    attempts: the number of starts since then that opened them and may have crashed
+    Attributes:
+        clusters: The clusters that were open, in their order.
+        attempts: The number of starts since then that opened these clusters and may have crashed.
     """
 
     clusters: tuple[LastCluster, ...] = ()
@@ -75,7 +78,8 @@ class SessionRestore:
 
     A cluster whose secret is not saved is opened without one, so it asks for a login like any other.
 
-    shown: the cluster that the window showed last; set by `WindowHost`
+    Attributes:
+        shown: The cluster that the window showed last. `WindowHost` sets it.
     """
 
     def __init__(self, program: Program, file: SessionFile) -> None:

@@ -28,7 +28,17 @@ _log = logging.getLogger(__name__)
 
 
 class OpenRequest(Struct, frozen=True):
-    """What the command line asks the app to open. It has no secrets."""
+    """What the command line asks the app to open. It has no secrets.
+
+    Attributes:
+        source: The cluster or the demo to monitor, if any.
+        demo: The options of the demo.
+        recording: A recording to show. It takes precedence over `logs`.
+        link: A link with the address of a cluster; "" for none.
+        logs: Log files or folders to show.
+        since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
+        reanalyzes: Analyze the messages of the recording again.
+    """
 
     source: SourceOptions = SourceOptions()
     demo: DemoOptions = DemoOptions()
@@ -64,7 +74,7 @@ class OpenRequest(Struct, frozen=True):
 
 
 class SingleInstance:
-    """Finds the first instance, or becomes it."""
+    """Finds the running instance of the app for the data folder `folder`, or becomes that instance."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -28,7 +28,16 @@ from helios_gateway.demo.demo_cluster import why_no_demo
 
 
 class WindowHost:
-    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end."""
+    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end.
+
+    Args:
+        app: Receives the colours of the theme.
+        program: Opens clusters and recordings.
+        session: Its `shown` is kept up to date.
+        layout: Stores the geometry and the layout of the window.
+        settings: The user's settings.
+        theme: Overrides the setting until the user chooses a theme; None for no override.
+    """
 
     def __init__(
         self,
@@ -82,7 +91,11 @@ class WindowHost:
         return self._program.fleet.opened
 
     async def start_demo(self) -> None:
-        """Open the demo cluster and show it. Raises `DemoError`."""
+        """Open the demo cluster and show it.
+
+        Raises:
+            DemoError: The demo cannot be started.
+        """
         try:
             self._navigator.show(await self._program.fleet.open_demo())
         except OSError as error:
@@ -91,7 +104,12 @@ class WindowHost:
     async def connect(self, config: ClusterConfig, since_ns: int | None = None) -> None:
         """Open a cluster and show it. The window shows whether it can be reached.
 
-        since_ns: begin with its logs since then. Raises `FilesError` if they cannot be read at all
+        Args:
+            config: The addresses and the credentials.
+            since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
+
+        Raises:
+            FilesError: The logs cannot be read at all.
         """
         fleet = self._program.fleet
         if since_ns is not None:
@@ -115,7 +133,15 @@ class WindowHost:
         stop = monitor.listen(check)
 
     async def open_recording(self, *paths: Path, reanalyzes: bool = False) -> None:
-        """Show a recording, or logs, with a warning if parts are missing. Raises `RecordingError`."""
+        """Show a recording, or logs, with a warning if parts are missing. Show nothing if the user cancels.
+
+        Args:
+            *paths: One recording, or any number of log files and folders.
+            reanalyzes: Analyze the recorded messages again.
+
+        Raises:
+            RecordingError: The files cannot be read.
+        """
         window = self.window
         path = recording = only_recording(paths)
         try:

@@ -35,7 +35,16 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
 
 
 class ClusterMenu:
-    """The menu and actions that switch clusters."""
+    """The menu and actions that switch clusters.
+
+    Args:
+        host: Has the open clusters.
+        navigator: Shows the open cluster that the user picks.
+        connect_controller: Opens the saved cluster that the user picks.
+
+    Attributes:
+        saved: The saved clusters to offer. The owner keeps them up to date.
+    """
 
     def __init__(self, host: AppInterface, navigator: Navigator, connect_controller: ConnectController) -> None:
         self._host = host
@@ -69,7 +78,13 @@ class ClusterMenu:
         )
 
     def menu(self, parent: QWidget, commands: Commands, theme: Theme) -> QMenu:
-        """Return a menu of all clusters. It is deleted when it closes."""
+        """Return a menu of the open and the saved clusters. It is deleted when it closes.
+
+        Args:
+            parent: The owner of the menu.
+            commands: Supplies the further entries, such as *All clusters*.
+            theme: Supplies the colours of the health symbols.
+        """
         menu = QMenu(parent)
         menu.setToolTipsVisible(True)
         menu.aboutToHide.connect(menu.deleteLater)

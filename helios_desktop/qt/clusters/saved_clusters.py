@@ -41,9 +41,13 @@ _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
 class LastKnownState(Struct, frozen=True):
     """The last known state of a cluster, and how much of it is recorded.
 
-    seen_ns:   when the state was known
-    opened_ns: when the cluster was opened last
-    first_ns:  when the oldest data was received
+    Attributes:
+        level: The health at `seen_ns`.
+        headline: That health in words.
+        seen_ns: When a server last reported, in epoch nanoseconds.
+        opened_ns: When the cluster was last opened.
+        first_ns: When the oldest data was received.
+        size_bytes: The size of the journal.
     """
 
     level: Health
@@ -55,7 +59,16 @@ class LastKnownState(Struct, frozen=True):
 
 
 class RecentRecording(Struct, frozen=True):
-    """A recording that was opened or saved. `cluster` is "", and the times are None, until the file was read."""
+    """A recording or a journal that the start page lists.
+
+    Attributes:
+        path: The file.
+        used_ns: When a recording was last opened or saved, or the end of a journal, in epoch nanoseconds.
+        cluster: The name of the cluster; "" until the file was read.
+        first_ns: The time of the oldest data; None until the file was read.
+        last_ns: The time of the newest data; None until the file was read.
+        size_bytes: The size of the file; 0 until it was read.
+    """
 
     path: Path
     used_ns: int
@@ -113,7 +126,7 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
 
 
 def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
-    """Remember that a recording was opened or saved."""
+    """Put `path`, opened or saved at `used_ns`, first among the recent recordings in `settings`. Eight are kept."""
     others = [recording for recording in recent_recordings(settings) if recording.path != path]
     kept = [(str(path), used_ns), *((str(recording.path), recording.used_ns) for recording in others)][:_MAX_RECENT]
     settings.setValue(_RECENT, msgspec.json.encode(kept).decode())
@@ -136,9 +149,12 @@ def read_recording(recent: RecentRecording) -> RecentRecording | None:
 
 
 class SavedClusterRow(RowButton):
-    """A saved cluster.
+    """The row of a saved cluster on the start page.
 
-    is_first: it looks selected while no other row has the focus, since Enter connects to it
+    Args:
+        view: Supplies the theme and the time format.
+        saved_cluster: The cluster to show.
+        is_first: The row looks selected while no other row has the focus, since Enter connects to it.
     """
 
     remove_requested = Signal()
@@ -262,7 +278,7 @@ class RecordingRow(RowButton):
 
 
 def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
-    """Return `today, 03:04` or `18 Dec 16:20`."""
+    """Return `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`."""
     is_today = date_text(at_ns, times) == date_text(now_ns, times)
     return f"today, {minute_text(at_ns, times)}" if is_today else minute_text(at_ns, times, with_day=True)
 

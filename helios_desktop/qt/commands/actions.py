@@ -12,15 +12,16 @@ from enum import Enum, auto
 class ActionContext:
     """What the window shows, as far as it decides which actions are available.
 
-    is_watching:     it shows a cluster, live or recorded
-    is_connected:    it shows a cluster that is live or paused
-    has_history:     it has a recording history, or shows a recording
-    is_replay:       it shows a recording
-    has_live:        a cluster is live, shown or behind a replay
-    in_front:        what *Close* closes, such as `the recording`; "" for nothing
-    is_start_page:   it shows the saved clusters
-    is_demo:         it shows the demo cluster of this program
-    compares_data:   the members of the cluster can compute a hash of their data
+    Attributes:
+        is_watching: A cluster is shown, live or recorded.
+        is_connected: The shown cluster is live or paused.
+        has_history: The shown cluster has a journal, or is a recording.
+        is_replay: A file or the past of a cluster is shown.
+        has_live: A cluster is live, shown or behind a replay.
+        in_front: What *Close* closes, such as `the recording`; "" for nothing.
+        is_start_page: The page with the saved clusters is shown.
+        is_demo: The shown cluster is the demo of this program.
+        compares_data: The members of the cluster can compute a hash of their data.
     """
 
     is_watching: bool = False
@@ -39,17 +40,17 @@ Requirement = Callable[[ActionContext], str]
 
 
 def always_available(_context: ActionContext) -> str:
-    """Require nothing."""
+    """Return "", the `Requirement` result of an available action."""
     return ""
 
 
 def needs_data(context: ActionContext) -> str:
-    """Require an open cluster or recording."""
+    """Return "" if a cluster or a recording is open, otherwise why the action is unavailable."""
     return "" if context.is_watching else "No data: open a cluster or a recording first."
 
 
 def needs_connection(context: ActionContext) -> str:
-    """Require that this process is connected to the cluster."""
+    """Return "" if a live or paused cluster is shown, otherwise why the action is unavailable."""
     if context.is_connected:
         return ""
     return (
@@ -58,22 +59,22 @@ def needs_connection(context: ActionContext) -> str:
 
 
 def needs_demo(context: ActionContext) -> str:
-    """Require the demo cluster."""
+    """Return "" if the demo cluster is shown, otherwise why the action is unavailable."""
     return "" if context.is_demo else "Only the demo cluster has faults to inject."
 
 
 def needs_data_hashes(context: ActionContext) -> str:
-    """Require a connection to members that can compute a hash of their data."""
+    """Return "" if the members of the live cluster can hash their data, otherwise why the action is unavailable."""
     return needs_connection(context) or ("" if context.compares_data else "Available only for etcd.")
 
 
 def needs_live_cluster(context: ActionContext) -> str:
-    """Require a live cluster, which can be behind a replay."""
+    """Return "" if a cluster is live, even behind a replay, otherwise why the action is unavailable."""
     return "" if context.has_live else "No cluster is open."
 
 
 def needs_history(context: ActionContext) -> str:
-    """Require a recording history or a recording."""
+    """Return "" if the shown cluster has a journal or is a recording, otherwise why the action is unavailable."""
     return "" if context.has_history else needs_data(context) or "Nothing is recorded for this cluster."
 
 
@@ -102,19 +103,20 @@ class MenuSection(Enum):
 
 @dataclass(frozen=True)
 class Action:
-    """Something that the user can do.
+    """A command in the menus and in the palette.
 
-    id:       unique, like `timeline.find`
-    title:    with & before its mnemonic, and … at the end if it opens a dialog
-    run:      performs the action
-    place:    its section in the menus
-    keys:     the shortcuts in Qt's notation, such as `Ctrl+F; /`. No plain letter or Space, since users type those
-              by accident
-    tip:      what it does, if the title is not enough
-    needs:    when it is available
-    dynamic_title: returns a title that depends on the context; "" for `title`
-    is_on:    for a checkable action: returns whether it is checked. Called each time it is shown
-    synonyms: other search terms for it, separated by spaces
+    Attributes:
+        id: A unique name, such as `timeline.find`.
+        title: The menu text, with & before its mnemonic, and … at the end if it opens a dialog.
+        run: Performs the action.
+        place: The section in the menus.
+        keys: The shortcuts in Qt's notation, such as `Ctrl+F; /`. Use no plain letter or Space, since users type them
+            by accident.
+        tip: What the action does, if the title is not enough.
+        needs: Returns why the action is unavailable; "" if it is available.
+        dynamic_title: Returns a title that depends on the context; "" for `title`.
+        is_on: Makes the action checkable, and returns whether it is checked. Called each time the action is shown.
+        synonyms: Other search terms, separated by spaces.
     """
 
     id: str

@@ -23,7 +23,13 @@ _RECENT: Final = "palette/recent"
 class CommandController:
     """Creates and connects menus, command palette and the list of shortcuts.
 
-    `sources` are the entries of the palette besides the actions.
+    Args:
+        window: Receives the menus and the shortcuts.
+        settings: Stores the recently used entries of the palette.
+        theme: The initial colours of the palette.
+        actions: The actions of all parts. The actions for the palette and the *Help* menu are added.
+        open_saved: Called with the saved cluster that the user picks in the menu.
+        sources: Supply the entries of the palette besides the actions.
     """
 
     def __init__(

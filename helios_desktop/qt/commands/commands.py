@@ -94,7 +94,7 @@ class Commands(QObject):
                 self._qt_actions[action.id].setChecked(action.is_on())
 
     def explain(self, widget: QWidget, name: str) -> None:
-        """Show title, shortcut and availability of the action in the widget's tool tip, and keep it up to date."""
+        """Keep the widget's tool tip up to date with title, shortcut and availability of the action with ID `name`."""
         self._explained.append((widget, name))
         self._explain(widget, name)
 
@@ -133,7 +133,7 @@ class Commands(QObject):
 
 
 def shown_keys(keys: str) -> str:
-    """Return the first shortcut in the notation of this system."""
+    """Return the first shortcut of a list such as `Ctrl+F; /`, in the notation of this system."""
     signs = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
     text = QKeySequence(keys.partition("; ")[0]).toString(QKeySequence.SequenceFormat.NativeText)
     *modifiers, last = text.split("+") if not text.endswith("+") else [text]
@@ -141,7 +141,7 @@ def shown_keys(keys: str) -> str:
 
 
 class Menus:
-    """Fills the menu bar of a window."""
+    """Fills the menu bar of `window` with `commands`. `open_saved` is called if the user picks a saved cluster."""
 
     def __init__(self, window: QMainWindow, commands: Commands, open_saved: Callable[[SavedCluster], None]) -> None:
         self._commands = commands

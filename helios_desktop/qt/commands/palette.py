@@ -92,7 +92,7 @@ class PaletteModel(QAbstractListModel):
         return content if isinstance(content, PaletteEntry) else None
 
     def letters(self, row: int) -> frozenset[int]:
-        """The positions of the letters in its title that were typed."""
+        """Return the positions in the row's title that match the typed letters."""
         return self._letters.get(row, frozenset())
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
@@ -194,9 +194,13 @@ def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
 
 
 class Palette(QFrame):
-    """An overlay that dims `window` without pausing it. `sources` provide the entries.
+    """The command palette: a search field with results, as an overlay that dims the window without pausing it.
 
-    `recent` has the ids of the recently used entries, latest first.
+    Args:
+        window: The widget to cover.
+        theme: The initial colours.
+        sources: Called for the entries each time the palette opens.
+        recent: The IDs of the recently used entries, latest first.
     """
 
     used = Signal(object)

@@ -41,7 +41,11 @@ class Match(NamedTuple):
 
 
 class Titles:
-    """Titles to search, each with its keywords: other words that find it, like its group and synonyms."""
+    """A searchable list of titles.
+
+    Args:
+        titles: Pairs of a title and its keywords: other words that find it, such as its group and synonyms.
+    """
 
     def __init__(self, titles: Sequence[tuple[str, str]]) -> None:
         self._titles = [(fold(title), fold(keywords)) for title, keywords in titles]
@@ -101,15 +105,18 @@ def _letters_in_order(word: str) -> re.Pattern[str]:
 class PaletteEntry:
     """One line of the palette.
 
-    id:       like `node.node3`; never changed, because the list of recently used entries is stored
-    group:    its heading, which is searched too
-    run:      called after the palette has closed and returned the focus
-    detail:   what distinguishes it from others with the same title
-    keys:     its shortcut, as shown; "" for none
-    disabled_reason: why it is unavailable; "" if it is available
-    is_on:    it has a check mark
-    synonyms: other search terms, which are shown only if they match
-    label:    the environment of a cluster, "" for none
+    Attributes:
+        id: A name such as `node.node3`. Never change it, because the list of recently used entries is stored.
+        title: The text of the line.
+        group: The heading above the line, which is searched too.
+        run: Called after the palette has closed and returned the focus.
+        detail: Distinguishes entries with the same title.
+        keys: The shortcut, as shown; "" for none.
+        disabled_reason: Why the entry is unavailable; "" if it is available.
+        is_on: A check mark replaces the symbol.
+        synonyms: Other search terms, which are shown only if they match.
+        symbol: A name from `icons.SHAPES`.
+        label: The environment of a cluster; "" for none.
     """
 
     id: str
@@ -159,7 +166,13 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
 def node_entries(
     source: ClusterSource | None, go_to: Callable[[str], None], show_only: Callable[[str], None]
 ) -> Iterator[PaletteEntry]:
-    """Yield two entries per node: one opens it, and one filters the timeline by it."""
+    """Yield two palette entries per node.
+
+    Args:
+        source: The shown cluster; None yields nothing.
+        go_to: Called with a node ID to open the node's details.
+        show_only: Called with a node ID to filter the timeline by that node.
+    """
     if source is None:
         return
     members = assess(source.state, source.now_ns()).members
@@ -183,7 +196,15 @@ def cluster_entries(
     show: Callable[[OpenCluster], None],
     open_: Callable[[SavedCluster], None],
 ) -> Iterator[PaletteEntry]:
-    """Yield an entry per open cluster, which shows it, and per saved cluster, which connects to it."""
+    """Yield a palette entry per open cluster, and per saved cluster that is not open.
+
+    Args:
+        opened: The open clusters.
+        shown: The cluster to mark as "this window", if any.
+        saved_clusters: All saved clusters.
+        show: Called to switch to an open cluster.
+        open_: Called to connect to a saved cluster.
+    """
     ids = set()
     for cluster in opened:
         config = cluster.config
@@ -216,7 +237,14 @@ def cluster_entries(
 def incident_entries(
     incidents: Iterable[Incident], show: Callable[[Incident], None], shorten: Callable[[str], str], style: TimeStyle
 ) -> Iterator[PaletteEntry]:
-    """Yield an entry for each of the latest incidents, newest first."""
+    """Yield a palette entry for each of the latest 50 incidents, newest first.
+
+    Args:
+        incidents: In any order.
+        show: Called with the incident that the user picks.
+        shorten: Shortens the names of members in a title.
+        style: The time format.
+    """
     for incident in sorted(incidents, key=lambda incident: -incident.since_ns)[:_MAX_INCIDENTS]:
         yield PaletteEntry(
             f"incident.{incident.subject}.{incident.opened_ns}",
@@ -230,7 +258,13 @@ def incident_entries(
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
-    """Yield an entry per bookmark, newest first. Its title is the first line of the note."""
+    """Yield an entry per bookmark, newest first. Its title is the first line of the note.
+
+    Args:
+        notes: In any order.
+        go_to: Called with the bookmark that the user picks.
+        style: The time format.
+    """
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
         at = date_time_text(note.at_ns, style, with_zone=True)
         title, detail = note.text.partition("\n")[0] or at, at if note.text else ""

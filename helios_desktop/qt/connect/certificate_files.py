@@ -14,7 +14,13 @@ _KEY: Final = b"PRIVATE KEY-----"
 
 
 class FileNote(NamedTuple):
-    """What a file is, or what is wrong with it. `is_unreadable`: the path does not lead to a readable file."""
+    """The note below the field of a TLS file.
+
+    Attributes:
+        text: What the file is, or what is wrong with it; "" for no note.
+        is_problem: The text is shown as an error.
+        is_unreadable: The path does not lead to a readable file.
+    """
 
     text: str = ""
     is_problem: bool = False
@@ -33,7 +39,13 @@ def absolute_path(text: str) -> str:
 
 
 def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:
-    """Describe the first certificate in a file: that of a client, or of a CA."""
+    """Describe the first certificate in a file. An unreadable file results in a note, not in an exception.
+
+    Args:
+        path: A PEM file.
+        now_s: The time at which the certificate must be valid, in seconds since the epoch.
+        is_client: True for a client certificate, False for a CA file. A bundle of CAs is not checked.
+    """
     try:
         content = _read(path)
     except _UnusableError as error:
@@ -76,7 +88,7 @@ def describe_key(path: str, cert_path: str) -> FileNote:
 
 
 def day_text(time_s: int) -> str:
-    """Return the date of a time in a certificate."""
+    """Return the UTC date of a time in seconds since the epoch."""
     return date_text(time_s * NS, TimeStyle.UTC)
 
 

@@ -46,9 +46,15 @@ _SYMBOLS.update(ROLE_SYMBOLS.items())
 
 
 class ConnectionTest(QWidget):
-    """The right side of the dialog, which also places `button` and `copy`.
+    """The connection test at the right of the Connect dialog. The dialog places `button` and `copy`.
 
-    check: the test that runs or has ended; None if there is none for what is entered now
+    Args:
+        tasks: Runs the test.
+        run_check: Carries out a test, such as `ClusterCheck.run`.
+
+    Attributes:
+        check: The test that runs or has ended; None if there is none for what is entered now.
+        summary: The result that is shown.
     """
 
     requested = Signal()

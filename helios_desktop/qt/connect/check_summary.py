@@ -82,7 +82,15 @@ _ADVICE_BY_CAUSE: Final = {
 
 
 class SummaryRow(NamedTuple):
-    """A step or a member. `middle` is the state of a member, and `note` a warning in whole sentences."""
+    """A step or a member in the result of a connection test.
+
+    Attributes:
+        mark: Selects the symbol: an outcome, or the role of a member.
+        name: The step in words, or the ID of the member.
+        end: The text at the right, such as a duration or a version.
+        middle: The state of a member; "" for a step.
+        note: A warning below the row, in whole sentences; "" for none.
+    """
 
     mark: Outcome | Role
     name: str
@@ -95,9 +103,15 @@ class SummaryRow(NamedTuple):
 class CheckSummary:
     """What the dialog shows of a test.
 
-    outcome:    None if there is no verdict
-    field:      the name of the row of `ConnectForm` that can fix the failure, "" for none
-    offers_ssh: SSH would need none of the files that have failed
+    Attributes:
+        title: The verdict or the progress, in a few words.
+        detail: The sentence below the title.
+        outcome: None if there is no verdict.
+        steps: One row per step that has run, for all servers together.
+        members: One row per member, the leader first.
+        advice: What to do about a failure; "" for nothing.
+        field: The name of the row of `ConnectForm` that can fix the failure; "" for none.
+        offers_ssh: SSH would need none of the files that have failed.
     """
 
     title: str

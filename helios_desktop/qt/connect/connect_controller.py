@@ -35,11 +35,17 @@ Command = Callable[[], Coroutine[Any, Any, None]]
 
 
 class ConnectController:
-    """Runs the commands that open a connection as tasks. While one is running, others are ignored.
+    """Runs the commands that open a connection as tasks, one at a time.
 
-    show_error:    shows a failure
-    show_busy:     called when a command starts and ends
-    list_saved_clusters: called after the saved clusters changed
+    While a command runs, further commands are ignored. Only `ask_about` and `sign_in_now` wait for their turn.
+
+    Args:
+        host: Opens the clusters, and has the saved clusters with their secrets.
+        window: The parent of the dialogs.
+        tasks: Runs the commands.
+        show_error: Shows an error message to the user.
+        show_busy: Called with True when a command starts, and with False when it ends.
+        list_saved_clusters: Called after the saved clusters have changed.
     """
 
     def __init__(
@@ -133,8 +139,8 @@ class ConnectController:
         """Watch a cluster through other gateways, with the same credentials.
 
         Args:
-            config: The open cluster.
-            added: Further addresses, as the user typed them.
+            config: The open cluster. If it is a saved cluster, the new addresses are saved.
+            added: Further addresses, as the user typed them. Ignored if `dropped` is given.
             dropped: The name of a gateway to leave out.
         """
         self._start(partial(self._change_gateways, config, added, dropped))
@@ -295,7 +301,13 @@ class ConnectController:
 
 
 class ConnectionActions:
-    """Controls the connection of the shown cluster. `done` is called after each request."""
+    """The actions on the connection of the shown cluster.
+
+    Args:
+        view: Supplies the shown cluster.
+        connect_controller: Opens the dialogs and the new connections.
+        done: Called after `reconnect` and `disconnect`, to refresh the window.
+    """
 
     def __init__(self, view: ViewContext, connect_controller: ConnectController, done: Callable[[], None]) -> None:
         self._view = view

@@ -35,14 +35,20 @@ class Answer:
 
 
 class ConnectDialog(ModalDialog):
-    """Open the dialog with `show_dialog`. If it is accepted, `answer` is set, and a saved cluster with a name is saved.
+    """Asks for a cluster or for log files. Open it with `show_dialog`.
 
-    For *Log files*, `answer` stays None, and `logs` has the files.
+    Args:
+        saved_clusters: Receives the cluster when the dialog is accepted, if the user has named it.
+        parent: A widget of the window that the dialog belongs to.
+        tasks: Runs the connection test.
+        known: The saved cluster that fills the fields initially, if any.
+        reason: A warning above the form, such as why the dialog is shown again; "" for none.
+        only_saves: Edit a saved cluster without connecting. A name is required, a secret is not.
+        run_check: Runs a test. Closing the dialog or changing a field cancels it.
 
-    known:      the saved cluster that fills the fields initially
-    reason:     why the dialog is shown again
-    only_saves: edit a saved cluster without connecting; a name is required, a secret is not
-    run_check:  runs a test. Closing the dialog or changing a field cancels it
+    Attributes:
+        answer: Set when the dialog is accepted, except for *Log files*.
+        logs: The page *Log files*, whose `paths` are the result if `has_logs`.
     """
 
     def __init__(
@@ -83,7 +89,7 @@ class ConnectDialog(ModalDialog):
         return self._pages.currentWidget() is self.logs
 
     def choose_logs(self, paths: Sequence[Path], problem: str) -> None:
-        """Choose *Log files*, with these in the list, and with why they could not be opened unless that is ""."""
+        """Switch to *Log files*, and add `paths`. `problem` says why they could not be opened; "" for no error."""
         self.form.choices.buttons[LOGS].click()
         self.logs.add(paths)
         self.logs.add_files.setFocus()

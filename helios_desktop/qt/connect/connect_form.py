@@ -41,10 +41,15 @@ _CERTIFICATES: Final = {
 
 
 class ConnectForm(QWidget):
-    """The rows, by name in `rows`. The dialog places `choices` above them.
+    """The fields of the Connect dialog.
 
-    known:      fills the fields; what the form does not show stays as it is there
-    only_saves: a saved cluster is edited, so its label is in view and its secrets may be left blank
+    Args:
+        known: The saved cluster that fills the fields initially, if any.
+        only_saves: A saved cluster is edited, so its label is in view and its secrets can be left blank.
+
+    Attributes:
+        rows: The rows by name, such as "address" or "password".
+        choices: Selects what to connect to. The dialog places it above the form.
     """
 
     changed = Signal()
@@ -88,7 +93,7 @@ class ConnectForm(QWidget):
             self._on_change()
 
     def read(self, base: SavedCluster) -> SavedCluster:
-        """Return `base` with what is entered."""
+        """Return a copy of `base` with the entered values. What the form has no field for, such as the ID, is kept."""
         tls, port = self._tls(), int(self._text("metrics_port") or 0)
         return replace(
             base,
@@ -113,7 +118,12 @@ class ConnectForm(QWidget):
         return Credentials(username if password or not token else "", password, token, is_typed=True)
 
     def show_error(self, name: str, message: str) -> None:
-        """Show a mistake below a field until the next change, and focus it. For "files", the row is found here."""
+        """Show a mistake below a field until the next change, and focus the field.
+
+        Args:
+            name: A key of `rows`, or "files" for the TLS file that has a problem.
+            message: The error. For "files", the file's own problem replaces it, if there is one.
+        """
         if name == "files":
             notes = self._describe_files()
             name = next(

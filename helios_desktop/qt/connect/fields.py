@@ -93,7 +93,15 @@ class AddressField(QPlainTextEdit):
 
 
 class FormRow(QWidget):
-    """A label, a field with what is `beside` and `below` it, and a note: a hint, or what is wrong."""
+    """A row of the Connect dialog: a label, a field, and a note below the field.
+
+    Args:
+        text: The label; "" for none.
+        field: The input widget.
+        hint: The note while `show_note` has set no other text.
+        beside: A widget at the right of the field.
+        below: A widget below the note.
+    """
 
     def __init__(
         self, text: str, field: QWidget, hint: str = "", *, beside: QWidget | None = None, below: QWidget | None = None

@@ -31,7 +31,9 @@ class TargetError(ValueError):
 def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> ClusterConfig:
     """Return the configuration of a saved cluster; without a name, it is named after its gateways. Reads the CA file.
 
-    Raises `TargetError`.
+    Raises:
+        TargetError: An address, the TLS server name, a TLS file or the token is invalid, or the login would be sent
+            unencrypted without permission.
     """
     try:
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
@@ -105,14 +107,19 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
 
 
 def plain_text_warning(host: str) -> str:
-    """Return a warning if the login would be sent without encryption."""
+    """Return the warning that the login would be sent to `host` without encryption."""
     return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
 
 
 def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator[Address]:
-    """Guess the addresses of the gateways that are not connected yet, from the `address` of the gateway of `node`.
+    """Yield likely addresses of the gateways that are not connected yet.
 
     A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
+
+    Args:
+        address: The address of a connected gateway.
+        node: The ID of that gateway's node.
+        state: Supplies the other nodes and their addresses.
     """
     observed = observers_by_node(state.observers.values())
     for other in state.nodes.values():

@@ -86,6 +86,11 @@ class GraphCanvas(QWidget):
     """Shows the cluster of the view in the time range `range`.
 
     The parent assigns space with `set_heights`. The canvas emits `heights_changed` when it needs a different amount.
+
+    Args:
+        view: Supplies the cluster and the selected time.
+        settings: Stores the selected graphs and the length of the time range.
+        tasks: Runs the loading of recorded samples.
     """
 
     heights_changed = Signal()
@@ -136,7 +141,7 @@ class GraphCanvas(QWidget):
         return self.shown.focus
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
-        """Let the latency graph show one of `selection.latencies`."""
+        """Let the latency graph show a kind of RPC and a statistic, such as p99, from `selection.latencies`."""
         self.selection.choose_latency(rpc, statistic)
         self.selection.graphs[LATENCY].isolated = None
         self.redraw()
@@ -226,12 +231,12 @@ class GraphCanvas(QWidget):
     # Data
 
     def visible_ns(self) -> tuple[int, int]:
-        """The visible time range in epoch nanoseconds; the end is not included."""
+        """Return start and end of the visible time range, in epoch nanoseconds. The end is not included."""
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
     def known_s(self) -> Span:
-        """From the first data to the present, in seconds since the epoch."""
+        """The time of the first data and the view's current time, in seconds since the epoch."""
         return self._first_s(), self.view.now_ns / NS
 
     @property
@@ -295,7 +300,7 @@ class GraphCanvas(QWidget):
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
     def read(self, at_ns: int | None) -> None:
-        """Show the values at this time; None for the pinned or the latest ones."""
+        """Move the pointer line to a time, and show its values in the legends; None for the selected or latest time."""
         self.pointed_ns = at_ns
         for graph in self.graphs:
             graph.read(self._read_ns)
@@ -494,7 +499,7 @@ class GraphCanvas(QWidget):
 
     @property
     def lane_rows(self) -> Sequence[Lane | None]:
-        """The lane of each node, or None for the one of the cluster."""
+        """The shown lanes from top to bottom. An element None stands for the *Leader* lane of the whole cluster."""
         if self.view.node is not None and self.focus is None:
             return [lane for lane in self.lanes.lanes if lane.node == self.view.node] or (None,)
         if not self.view.has_graphs:  # the lanes are all there is

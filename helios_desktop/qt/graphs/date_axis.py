@@ -20,7 +20,10 @@ _MIN_DIGITS: Final = 7
 
 
 class DateAxis(pg.AxisItem):
-    """Has the ticks of the report and the terminal. Those of pyqtgraph's `DateAxisItem` know only one UTC offset."""
+    """The time axis of `box`, with the same ticks as in the report and the terminal.
+
+    pyqtgraph's `DateAxisItem` is not used, because it knows only one UTC offset.
+    """
 
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
@@ -33,7 +36,13 @@ class DateAxis(pg.AxisItem):
         box.scene().addItem(self)
 
     def draw(self, area: QRectF, style: GraphStyle, now_ns: int) -> None:
-        """Fill this area of the scene. Relative times are counted back from `now_ns`."""
+        """Place and style the axis.
+
+        Args:
+            area: The place of the axis, in scene coordinates.
+            style: Supplies the time format, the font size and the colour.
+            now_ns: The time from which relative labels count back.
+        """
         self._times, self._now_s, font = style.times, now_ns / NS, ui_font(style.measures.axis)
         digit_px = QFontMetrics(font).horizontalAdvance("0")
         self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))

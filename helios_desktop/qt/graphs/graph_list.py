@@ -49,14 +49,17 @@ _NAME, _SPARKLINE, _VALUE, _NOTE, _SIGN = range(5)
 
 
 class ListedGraph(NamedTuple):
-    """A row: a graph, or a heading, which has no key."""
+    """A row of `GraphList`: a graph with its key in `GraphSelection.graphs`, or a heading, whose key is ""."""
 
     key: str
     title: str
 
 
 def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
-    """Return both lists. The two usual graphs are only in them while they are not in view."""
+    """Return the rows of *Custom metrics* and *More graphs*, with their headings.
+
+    The latency and the commit rate are listed only while they are not in view.
+    """
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     keys = _series_keys(panel)
     graphs = [
@@ -89,7 +92,7 @@ def _past_text(panel: GraphsPanel) -> str:
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
-    """Remove a graph that is in view, or add it. Without room for it, it takes the place of the last one."""
+    """Remove the graph `key` if it is in view, otherwise add it. Without room, it displaces another graph."""
     if panel.view.node is not None and panel.focus is None:
         panel.view.open_node(None)  # a node has graphs of its own
     if _is_in_view(panel, key):
@@ -114,7 +117,7 @@ def _is_in_view(panel: GraphsPanel, key: str) -> bool:
 
 
 def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
-    """Return both lists as a menu, for a window without room for them. It is deleted when it closes."""
+    """Return `listed_graphs` as a menu, for a window without room for the list. It is deleted when it closes."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     keys = _series_keys(panel)
@@ -139,7 +142,10 @@ def _series_keys(panel: GraphsPanel) -> set[SeriesKey]:
 
 
 class GraphList(QTreeWidget):
-    """A click or Enter adds the graph of a row, or removes it. "Turned off" leads to the subscriptions."""
+    """Lists the custom metrics and further graphs of `panel`, each with a sparkline and its value.
+
+    A click or Enter adds the graph of a row, or removes it. "Turned off" leads to the subscriptions.
+    """
 
     def __init__(self, panel: GraphsPanel) -> None:
         super().__init__(columnCount=_SIGN + 1)

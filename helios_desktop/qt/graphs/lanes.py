@@ -57,7 +57,13 @@ Interval = TypeVar("Interval", Part, LeadershipInterval)
 
 
 class Lane(NamedTuple):
-    """A node's present state, and its roles, oldest first."""
+    """The roles of one node over time.
+
+    Attributes:
+        node: The node ID.
+        now: The node's health at the shown time.
+        parts: The intervals of its roles, oldest first.
+    """
 
     node: str
     now: MemberHealth
@@ -65,7 +71,15 @@ class Lane(NamedTuple):
 
 
 class Caption(NamedTuple):
-    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words."""
+    """A label above a lane.
+
+    Attributes:
+        left: Where the label begins, in pixels from the left end of the lane.
+        right: Where the label must end. Infinity for a label about a problem, which is placed first.
+        texts: Alternatives. The first text that fits and covers no other label is drawn.
+        colour: The colour of the text.
+        fill: The background of the text.
+    """
 
     left: float
     right: float
@@ -94,7 +108,14 @@ class Lanes:
     def update(
         self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
     ) -> None:
-        """Compute the lanes for this time range. `focus` is the incident whose faults are highlighted."""
+        """Compute the lanes for a time range.
+
+        Args:
+            periods: The loaded data, oldest first.
+            health: Supplies the current state of each node.
+            scale: The visible time range, and its width.
+            focus: The incident whose faults are highlighted, if any.
+        """
         self._scale, self._focus = scale, focus
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
         off = visible_off_spans(periods, Topic.STATUS, scale)
@@ -111,7 +132,14 @@ class Lanes:
         return self._member_lanes()
 
     def paint(self, painter: QPainter, style: GraphStyle, lane: Lane | None, *, is_past: bool) -> None:
-        """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
+        """Draw one lane with its captions.
+
+        Args:
+            painter: Its origin must be at the left end of the lane's line.
+            style: Supplies colours, sizes and the times without data.
+            lane: The lane of a node; None for the *Leader* lane of the cluster.
+            is_past: No server is reporting, so leaders are drawn in grey.
+        """
         theme, measures = style.theme, style.measures
         captions = [] if lane is None else list(self._paint_cause(painter, style, lane.node))
         if lane is not None:
@@ -191,7 +219,16 @@ class Lanes:
     def paint_name(
         self, painter: QPainter, style: GraphStyle, lane: Lane, middle: float, *, has_role: bool, is_past: bool
     ) -> None:
-        """Write the name of a node into the gutter, with the symbol of its present role if `has_role`."""
+        """Draw the name of a node in the gutter.
+
+        Args:
+            painter: Its x = 0 must be the left edge of the gutter.
+            style: Supplies colours, sizes and short names.
+            lane: The lane of the node.
+            middle: The y of the centre of the text.
+            has_role: Draw the symbol of the current role before the name.
+            is_past: No server is reporting, so the symbol is grey.
+        """
         theme, px, left = style.theme, style.measures.body, 0
         if has_role:
             symbol, colour = ROLE_SYMBOLS[lane.now.role], theme.role_colour(lane.now.role)
@@ -202,7 +239,13 @@ class Lanes:
         draw_text(painter, left, middle, name, theme.text_secondary, px)
 
     def tip(self, node: str | None, at_ns: int, times: TimeStyle) -> str:
-        """Return the role of a node at a time, or the leader at that time if `node` is None."""
+        """Return the tool tip of a lane: the role or the leader, and its period; "" if the lane is empty there.
+
+        Args:
+            node: The node of the lane; None for the *Leader* lane.
+            at_ns: The time under the pointer.
+            times: The time format.
+        """
         if node is None:
             lead = self._lead_at(at_ns)
             if lead is None:
@@ -215,7 +258,7 @@ class Lanes:
         return f"{node}: {_role_text(interval)}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
-        """Return when the role or the leadership at that time began."""
+        """Return when the role of `node` at `at_ns` began, or without a node the leadership; None if unknown."""
         found = self._lead_at(at_ns) if node is None else self._role_at(node, at_ns)
         return None if found is None else found.since_ns
 
@@ -238,7 +281,7 @@ def _lanes_of(
 
 
 def blind_since_ns(state: ClusterState) -> int | None:
-    """Return since when no server has reported anything; None if one does."""
+    """Return since when no server has reported anything; None while a server is reporting."""
     last = state.blind_spans[-1] if state.blind_spans else None
     return last.since_ns if last is not None and last.until_ns is None else None
 
@@ -247,6 +290,11 @@ def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
     """Return the number of the event at exactly this time; None if it is not in memory.
 
     Of several events, return the most severe one, and then the earliest, because a change precedes its consequences.
+
+    Args:
+        log: The events in memory.
+        at_ns: The time in epoch nanoseconds.
+        node: Consider only the events of this node; None for all events.
     """
     numbers = log.select(EventFilter(since_ns=at_ns, until_ns=at_ns + 1), log.first)
     found = [number for number in numbers if node is None or log[number].node == node]
@@ -256,9 +304,15 @@ def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
 def boxes(
     intervals: Sequence[Interval], scale: TimeScale, precedence: Callable[[Interval], tuple[int, ...]]
 ) -> list[tuple[int, int, Interval]]:
-    """Return left and right of the visible intervals, side by side in whole pixels, and at least one pixel wide each.
+    """Place the visible intervals side by side, in whole pixels and at least one pixel wide each.
 
-    If several share one pixel, the one with the lowest `precedence` has it.
+    Args:
+        intervals: Oldest first, without overlaps.
+        scale: The visible time range, and its width.
+        precedence: A sort key. Of several intervals that compete for one pixel, the lowest is kept.
+
+    Returns:
+        Tuples of left x, right x and interval, from left to right.
     """
     found: list[tuple[int, int, Interval]] = []
     end = 0

@@ -31,7 +31,14 @@ def _values_px(font_px: int) -> list[int]:
 
 
 def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, style: GraphStyle) -> int:
-    """Return the width for names this wide and typical values of these graphs. It does not change with each value."""
+    """Return the width that the legends need. It assumes typical values, so it does not change with each sample.
+
+    Args:
+        name_px: The width of the longest name of a line.
+        graphs: The shown graphs, whose units determine the width of a value.
+        font_px: The font size.
+        style: Determines whether the names need room for a sample of their stroke.
+    """
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
     texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(style)
     return texts_px + _values_px(font_px)[0] + 3 * _PADDING_PX + _SCROLL_BAR_PX
@@ -42,7 +49,11 @@ def _has_strokes(style: GraphStyle) -> bool:
 
 
 class LegendTable(QTableWidget):
-    """A click or Enter on a name isolates its line, and on a value opens it. Rows without room are counted."""
+    """The legend of a graph: the current, usual and peak value of each line.
+
+    A click or Enter on a name isolates its line, and on a current or peak value emits `sample_opened`. If not all rows
+    fit, the header says how many do.
+    """
 
     isolated = Signal()
     sample_opened = Signal(object, object, object)
@@ -70,7 +81,15 @@ class LegendTable(QTableWidget):
         self.cellClicked.connect(self._activate)
 
     def show_rows(self, placed: PlacedGraph, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
-        """Show the `current` values of a graph under the title `when`, in this place of the parent."""
+        """Fill, place and show the table.
+
+        Args:
+            placed: The graph, which must have at least one line.
+            place: The available area, in the coordinates of the parent.
+            when: The title of the first column of values, such as "now". It can have several lines.
+            leader: The leader at that time, if known.
+            has_titles: Show the column titles. They also appear if rows do not fit, or if the lines have a sender.
+        """
         self._graph, px = placed.graph, placed.style.measures.axis + 1
         self._rows = rows = placed.graph.legend_rows(leader)
         row_px = ui_font(px).pixelSize() + 5

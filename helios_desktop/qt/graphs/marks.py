@@ -30,7 +30,14 @@ MARKS_PX: Final = 24
 def incident_markers(
     periods: Sequence[Period], scale: TimeScale, now_ns: int, theme: Theme
 ) -> Iterator[tuple[IncidentMark, Marker]]:
-    """Yield each incident of `periods` that begins within `scale`, and its line: grey unless it lasts at `now_ns`."""
+    """Yield each incident that begins in the visible range, and its vertical line.
+
+    Args:
+        periods: The loaded data.
+        scale: The visible time range.
+        now_ns: The shown time. A line is grey unless its incident is ongoing at this time.
+        theme: Supplies the colours.
+    """
     for period in periods:
         for mark in period.incidents:
             incident = mark.incident
@@ -44,7 +51,15 @@ def incident_markers(
 def paint_numbers(
     painter: QPainter, style: GraphStyle, scale: TimeScale, area: QRectF, times_ns: Sequence[int]
 ) -> None:
-    """Number `times_ns` from 1, above the `area` of lanes and plots. Numbers that are close stand side by side."""
+    """Draw the numbered steps of an incident, each with a vertical line. Close numbers are moved apart.
+
+    Args:
+        painter: Paints the canvas.
+        style: Supplies the colours and the font size.
+        scale: The visible time range.
+        area: The lanes and plots. The numbers are drawn above this area.
+        times_ns: The times of the steps, ascending. They are numbered from 1, including the steps that are out of view.
+    """
     theme, px = style.theme, style.measures.axis
     middle, radius = MARKS_PX / 2 - 2, ICON_PX / 2
     marks = [

@@ -12,20 +12,20 @@ _HATCH_PX: Final = 6
 
 
 def draw_horizontal_line(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int = 1) -> None:
-    """Draw a horizontal line whose middle is at `y`, on whole pixels of the screen."""
+    """Draw a line from `x` to `x + width`, `px` thick and centred on `y`, on whole pixels of the screen."""
     ratio = painter.device().devicePixelRatioF()
     thickness = max(1, math.floor(px * ratio)) / ratio
     painter.fillRect(QRectF(x, round((y - thickness / 2) * ratio) / ratio, width, thickness), colour)
 
 
 def draw_marker(painter: QPainter, x: float, y: float, height: float, colour: QColor) -> None:
-    """Draw a vertical line one pixel wide."""
+    """Draw a vertical line one pixel wide at `x`, from `y` down to `y + height`."""
     ratio = painter.device().devicePixelRatioF()
     painter.fillRect(QRectF(round(x * ratio) / ratio, y, max(1, math.floor(ratio)) / ratio, height), colour)
 
 
 def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int = 1) -> None:
-    """Draw a dashed horizontal line."""
+    """Draw a dashed line from `x` to `x + width`, `px` thick and centred on `y`. This changes the painter's pen."""
     pen = QPen(colour, px)
     pen.setDashPattern([3, 3] if px > 1 else [2, 4])
     pen.setCapStyle(Qt.PenCapStyle.FlatCap)
@@ -34,7 +34,7 @@ def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QCo
 
 
 def draw_hatch(painter: QPainter, area: QRectF, colour: QColor) -> None:
-    """Hatch a time without data."""
+    """Fill `area` with diagonal lines, which mark a time without data."""
     painter.save()
     painter.setClipRect(area, Qt.ClipOperation.IntersectClip)
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
@@ -59,7 +59,19 @@ def draw_text(
     max_width: float = math.inf,
     is_right: bool = False,
 ) -> float:
-    """Draw text from `x` on, or up to `x` if `is_right`, shortened to `max_width`. Return its width."""
+    """Draw one line of text, and return its width in pixels.
+
+    Args:
+        painter: Its font and pen are changed.
+        x: The left end of the text, or the right end if `is_right`.
+        middle: The y of the centre of the text.
+        text: Plain text.
+        colour: The colour of the text.
+        px: The font size, as for `ui_font`.
+        weight: The font weight.
+        max_width: A wider text ends with an ellipsis.
+        is_right: Align the text to the right.
+    """
     font = ui_font(px, weight)
     metrics = QFontMetricsF(font)
     width = metrics.horizontalAdvance(text)

@@ -31,7 +31,10 @@ _SETTLED_MS: Final = 200
 
 
 class GraphsPanel(GraphCanvas):
-    """A click pins a time, a drag selects a time range, the wheel zooms, and a double click shows the present."""
+    """A `GraphCanvas`, with the same arguments, that responds to the mouse and the keyboard.
+
+    A click pins a time, a drag selects a time range, the wheel zooms, and a double click shows the present.
+    """
 
     event_activated = Signal(object)
     """The user clicked something that began with this event: its number in the log."""
@@ -64,7 +67,7 @@ class GraphsPanel(GraphCanvas):
         self.pointed.emit(at_ns)
 
     def unpin(self) -> None:
-        """Pin no time."""
+        """Clear the navigator's selected time."""
         self.view.navigator.select_time(None)
 
     def _pin_at(self, at_ns: int) -> None:
@@ -126,7 +129,7 @@ class GraphsPanel(GraphCanvas):
     # Mouse and keyboard
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
-        """Return the graph at this position, or None."""
+        """Return the graph at the height of a point in the panel's coordinates; None if there is no plot."""
         return next((placed.graph for placed in self.drawn if placed.area.top() <= at.y() < placed.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:

@@ -10,7 +10,14 @@ from helios_desktop.qt.graphs.stack import GraphStack
 
 
 def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:
-    """Return a graph with its legend, a time axis and a caption, in the resolution of the screen."""
+    """Return a graph with its legend, a time axis and a caption, in the resolution of the screen.
+
+    Args:
+        shown: The graph as it is on the canvas.
+        title: The graph's `GraphTitle`.
+        table: The graph's `LegendTable`. It is left out if it is hidden.
+        caption: The line below the time axis.
+    """
     stack, style, data = GraphStack(None), shown.style, shown.graph.data
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
     size = QSize(round(shown.area.right()), round(shown.area.height()) + title.height() + GAP_PX + AXIS_PX)

@@ -45,7 +45,17 @@ class Marker(NamedTuple):
 
 
 class GraphStyle(NamedTuple):
-    """What all graphs of a window are drawn with."""
+    """What all graphs of a window are drawn with.
+
+    Attributes:
+        theme: The colours of the window.
+        measures: The sizes for the width of the window.
+        times: The time format.
+        names: The short names of the members.
+        colours: Colour and stroke by node ID.
+        bands: The outages and times without data, which are shaded.
+        markers: The vertical lines across all plots.
+    """
 
     theme: Theme
     measures: Measures
@@ -68,7 +78,13 @@ class GraphStyle(NamedTuple):
 
 
 class PlacedGraph:
-    """A graph in `area`, the place of its plot."""
+    """A graph with its place on the canvas.
+
+    Args:
+        graph: The lines and their values.
+        area: The rectangle of the plot, without title, axes and legend.
+        style: The colours and sizes to draw with.
+    """
 
     def __init__(self, graph: GraphRow, area: QRectF, style: GraphStyle) -> None:
         self.graph, self.area, self.style = graph, area, style
@@ -85,7 +101,7 @@ class PlacedGraph:
         return colour, _PEN_STYLES[member.stroke]
 
     def paint(self, painter: QPainter) -> None:
-        """Write why the graph is empty."""
+        """Draw the reason why the graph is empty, if it is. `Plot` draws the lines."""
         area, style = self.area, self.style
         y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.absence)
         draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
@@ -107,7 +123,17 @@ def ticks_px(graph: GraphRow, measures: Measures) -> int:
 
 
 def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> list[float]:
-    """Return positions near the `wanted` ones, which ascend, at least `step` apart and not below `bottom`."""
+    """Move positions on one axis apart, so that their labels do not overlap.
+
+    Args:
+        wanted: The ideal positions, ascending.
+        step: The minimum distance between two positions.
+        top: The smallest position. It is not respected if there is no room for all.
+        bottom: The largest position.
+
+    Returns:
+        One position near each of `wanted`, in the same order.
+    """
     groups: list[tuple[float, int]] = []  # the first position of those that touch, and their number
     for position in wanted:
         first, count = max(top, position), 1
@@ -119,7 +145,14 @@ def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> l
 
 
 def paint_outages(painter: QPainter, style: GraphStyle, scale: TimeScale, area: QRectF) -> None:
-    """Shade the outages in an area that has no graph, each with its words at the bottom if there is room."""
+    """Shade the outages in an area that has no graph, each with its label at the bottom if there is room.
+
+    Args:
+        painter: Paints the canvas.
+        style: Its `bands` are drawn.
+        scale: The visible time range.
+        area: The rectangle to shade, which is as wide as `scale`.
+    """
     px, taken = style.measures.axis, list[Span]()
 
     def part(since_ns: int, until_ns: int) -> QRectF:

@@ -23,7 +23,13 @@ def _data_item() -> Any:
 
 
 class Plot:
-    """The `item` of a graph. The y of its `box` is `AxisRange.position`."""
+    """Draws one graph with pyqtgraph.
+
+    Attributes:
+        item: The `PlotItem`, to add to a layout.
+        box: The item's `ViewBox`. Its x is in seconds since the epoch, and its y is `AxisRange.position` of a value.
+        left: The value axis.
+    """
 
     def __init__(self) -> None:
         self.left: Any = pg.AxisItem("left", pen=pg.mkPen(None), maxTickLength=0)

@@ -39,7 +39,7 @@ class SampleLoader:
         """When the recording begins, as soon as that is known."""
 
     def open(self, path: Path | None) -> None:
-        """Read this file; None for none."""
+        """Switch to the journal or recording at `path`; None only closes the current file."""
         if path != self._path:
             self.close()
             self._path = path
@@ -53,7 +53,13 @@ class SampleLoader:
         self._path = self.first_ns = None
 
     def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
-        """Start to load what is missing in the visible range, and return the known periods, oldest first."""
+        """Start to load what is missing in the visible range, and return the known periods, oldest first.
+
+        Args:
+            view: Supplies the shown time, and whether it is a replay.
+            source: The view's source, whose samples in memory are combined with the recorded samples.
+            scale: The visible time range.
+        """
         now_ns = view.now_ns
         since_ns = start_of(source.series, now_ns)
         if self.first_ns is None:
@@ -75,7 +81,10 @@ class SampleLoader:
     def _load(self, since_ns: int, until_ns: int, end_ns: int) -> None:
         """Load this time range, unless it is known or being loaded.
 
-        end_ns: the present, if the file still grows. What is recorded later cannot be loaded yet
+        Args:
+            since_ns: The start of the range.
+            until_ns: The end of the range.
+            end_ns: The present, if the file still grows. What is recorded later cannot be loaded yet.
         """
         until_ns = min(until_ns, end_ns)
         length_ns = until_ns - since_ns

@@ -40,7 +40,15 @@ class GraphChoice(Struct, frozen=True, omit_defaults=True):
 
 
 class GraphSelection:
-    """All graphs by their keys, and the selected ones."""
+    """The graphs that a source offers, and the user's stored choice among them.
+
+    Args:
+        definitions: The standard graphs. `update_source` adds the graphs that depend on the source.
+        settings: Stores the choice.
+
+    Attributes:
+        graphs: All graphs by key.
+    """
 
     def __init__(self, definitions: Iterable[GraphDefinition], settings: QSettings) -> None:
         self._settings = settings
@@ -68,27 +76,34 @@ class GraphSelection:
         return key in self.graphs and key != (ROUND_TRIP if self.latency == LATENCY else LATENCY)
 
     def available(self, keys: Iterable[str]) -> list[str]:
-        """Return those of these graphs that the source has; if it has none, its latency and the commits."""
+        """Return the `keys` whose graphs the source has; if it has none, the keys of its latency and commit rate.
+
+        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
+        """
         between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
         return [key for key in found if self._has(key)] or [self.latency, COMMIT_RATE]
 
     def with_latency(self, keys: Sequence[str]) -> Sequence[str]:
-        """Return the graphs of an incident and the latency of RPCs. The first and the last graph always have room."""
+        """Return the graph keys of an incident with `LATENCY` first, or last if they begin with the lag.
+
+        The first and the last graph always have room. The keys are unchanged if there are none, or if the source
+        measures its disks instead of RPCs.
+        """
         if self.latency == WAL_FSYNC or not keys:
             return keys
         others = [key for key in keys if key != LATENCY]
         return (*others, LATENCY) if keys[0] == LAG else (LATENCY, *others)
 
     def shown(self, default_count: int) -> list[str]:
-        """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
+        """Return the keys of the selected graphs in order; without a selection, up to `default_count` default keys."""
         # The latency that was chosen for one cluster stands for whichever this one has.
         chosen = dict.fromkeys(self.latency if _is_latency(key) else key for key in self._choice.shown)
         known = [key for key in chosen if key in self.titles]
         return known or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
-        """Show these graphs."""
+        """Store the keys of the selected graphs, from top to bottom. Stored keys that this source lacks are kept."""
         # Those of metrics that this cluster does not have stay selected for other clusters.
         others = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]
         self._store(shown=(*(LATENCY if key == self.latency else key for key in keys), *others))
@@ -122,7 +137,7 @@ class GraphSelection:
         self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
 
     def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
-        """Offer the graphs that only some sources have, if they are among these series."""
+        """Update `graphs` and the latency choices for a source that has the series `keys` and this state."""
         found = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
         self.latencies, choice = latency_choices(keys, state), self._choice
         self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")

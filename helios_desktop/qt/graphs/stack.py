@@ -35,7 +35,15 @@ class GraphStack(pg.GraphicsLayoutWidget):
         self.axis, self.plots = DateAxis(self.box), list[Plot]()
 
     def arrange(self, size: QSize, gutter: int, lanes_px: int, count: int, others_px: int) -> list[QRectF]:
-        """Return the areas of `count` plots. The first one gets the height that lanes and other plots leave."""
+        """Resize and show the stack, and return the area of each plot from top to bottom.
+
+        Args:
+            size: The size of the stack, with the gutter and the time axis.
+            gutter: The width at the left of the plots, in pixels.
+            lanes_px: The height to leave free at the top.
+            count: The number of plots.
+            others_px: The height of each plot after the first. The first plot gets the rest.
+        """
         while len(self.plots) < count:
             self.plots.append(Plot())
             self.ci.addItem(self.plots[-1].item, len(self.plots), 0)
@@ -54,7 +62,14 @@ class GraphStack(pg.GraphicsLayoutWidget):
         return [plot.area for plot in self.plots[:count]]
 
     def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: int) -> None:
-        """Draw a plot for each graph, and the time axis. Relative times are counted back from `now_ns`."""
+        """Draw the plots and the time axis. Call `arrange` first.
+
+        Args:
+            graphs: One graph per plot, from top to bottom.
+            scale: The visible time range.
+            style: The style of the time axis.
+            now_ns: The time from which relative labels count back.
+        """
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)
         for plot, placed in zip(self.plots, graphs, strict=False):

@@ -15,7 +15,11 @@ _WHEEL_STEP: Final = 120
 
 
 class TimeBox(pg.ViewBox):
-    """Its x is in seconds since the epoch. Its y counts the lanes from the top."""
+    """An overlay on lanes and plots that turns mouse input into times, and draws the pointer and the selection.
+
+    Its x is in seconds since the epoch, and its y counts the lanes from the top. After a drag or a turn of the wheel,
+    `selected` is emitted with start and end of the new range.
+    """
 
     clicked = Signal(QPointF)
     """At this point of the scene."""
@@ -33,7 +37,7 @@ class TimeBox(pg.ViewBox):
             item.hide()
 
     def show_times(self, times_ns: Sequence[int | None], theme: Theme) -> None:
-        """Draw a line at the pointer and at the selected time, unless it is None."""
+        """Draw two vertical lines. `times_ns` is the pointer's time and the selected time; None hides a line."""
         colours = (theme.text_tertiary, theme.accent)
         for line, at_ns, colour in zip(self._lines, times_ns, colours, strict=True):
             line.setVisible(at_ns is not None)

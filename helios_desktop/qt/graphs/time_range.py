@@ -40,11 +40,15 @@ _SETTING: Final = "range"
 
 
 class VisibleRange(QObject):
-    """Follows the present with a fixed length until the user selects a range.
+    """The time range of the graphs. It follows the present with a fixed length until the user selects a range.
 
-    length_s: the length while it follows the present; `EVERYTHING` for all data
-    selected: the selected range in seconds since the epoch, None while it follows
-    recorded: the whole range of a replay, None in the live view
+    Args:
+        settings: Stores `length_s`.
+
+    Attributes:
+        length_s: The length while the range follows the present; `EVERYTHING` for all data.
+        selected: Start and end of the selected range, in seconds since the epoch; None while following the present.
+        recorded: Start and end of a replay, in seconds since the epoch; None in the live view. The owner sets it.
     """
 
     changed = Signal()
@@ -80,11 +84,11 @@ class VisibleRange(QObject):
 
     @property
     def has_chosen_length(self) -> bool:
-        """Whether it follows with a length that the user has chosen, and that leaves something out."""
+        """Whether the range follows the present with a length that the user has chosen, other than `EVERYTHING`."""
         return self._room_s is None and self.selected is None and self.shown_length_s != EVERYTHING
 
     def follow(self, length_s: int) -> None:
-        """Show the last `length_s` seconds."""
+        """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
         self._settings.setValue(_SETTING, length_s)
         self.length_s, self.selected, self._room_s = length_s, None, None
         self._opens_whole = False
@@ -96,7 +100,7 @@ class VisibleRange(QObject):
         self.changed.emit()
 
     def select(self, start_s: float, end_s: float) -> None:
-        """Show this range, and nothing else, until `reset` or `follow`."""
+        """Show a fixed range, in seconds since the epoch, until `reset` or `follow`. It is widened to at least 1 s."""
         middle_s, half_s = (start_s + end_s) / 2, max(_MIN_LENGTH_S, end_s - start_s) / 2
         self.selected = middle_s - half_s, middle_s + half_s
         self.changed.emit()
@@ -108,9 +112,12 @@ class VisibleRange(QObject):
             self.changed.emit()
 
     def visible(self, now_ns: int, first_s: float, columns: int) -> Span:
-        """Return the range to show in a graph that is `columns` pixels wide, if the first data is from `first_s`.
+        """Return start and end of the range to draw, in seconds since the epoch.
 
-        A range of a fixed length moves by whole pixels.
+        Args:
+            now_ns: The time at which a live range ends.
+            first_s: The time of the first data, in seconds since the epoch.
+            columns: The width of the plot in pixels. A range of a fixed length moves by whole pixels.
         """
         if self.selected is not None:
             return self.selected
@@ -147,7 +154,15 @@ def length_text(length_s: int) -> str:
 
 
 def range_after_key(key: int, view: Span) -> Span | None:
-    """Return the range after a key: arrows move it by a tenth, plus and minus zoom. Return None for other keys."""
+    """Return the time range after a key press: Left and Right move it by a tenth, plus and minus zoom.
+
+    Args:
+        key: A `Qt.Key`.
+        view: Start and end of the current range, in seconds.
+
+    Returns:
+        The new start and end; None for any other key.
+    """
     start_s, end_s = view
     length_s = end_s - start_s
     match key:
@@ -163,7 +178,13 @@ def range_after_key(key: int, view: Span) -> Span | None:
 
 
 class RangeMenu(QMenu):
-    """The menu of the range button, which shows the current range."""
+    """The menu that chooses the length of the time range.
+
+    Args:
+        button: Opens the menu, and shows the current range.
+        time_range: The range to change.
+        ask: Called for *From … to …*.
+    """
 
     def __init__(self, button: ToolButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
         super().__init__(button)
@@ -194,7 +215,15 @@ class RangeMenu(QMenu):
 
 
 class RangeDialog(ModalDialog):
-    """Asks for the start and the end of a time range."""
+    """Asks for the start and the end of a time range.
+
+    Args:
+        parent: A widget of the window that the dialog belongs to.
+        time_range: Receives the entered range.
+        view: The initial start and end, in seconds since the epoch.
+        known: Start and end of all data, in the same unit. Times without a date are resolved against it.
+        times: Determines the time zone of the fields.
+    """
 
     def __init__(self, parent: QWidget, time_range: VisibleRange, view: Span, known: Span, times: TimeStyle) -> None:
         super().__init__("Time range", parent, NARROW)

@@ -15,7 +15,7 @@ from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind,
 
 
 class GraphMenu(QComboBox):
-    """Chooses what the latency graph shows."""
+    """A drop-down list in the title of the latency graph. `name` is for screen readers."""
 
     def __init__(self, name: str) -> None:
         super().__init__(sizeAdjustPolicy=QComboBox.SizeAdjustPolicy.AdjustToContents)
@@ -23,7 +23,7 @@ class GraphMenu(QComboBox):
         self.setProperty("kind", "graph")
 
     def show_choices(self, texts: Sequence[str], current: str) -> None:
-        """Offer these texts; none hide the menu. An open list stays as it is."""
+        """Offer `texts`, and select `current`. Without texts, the menu is hidden. An open list is not changed."""
         self.setVisible(bool(texts))
         if not self.view().isVisible():
             if list(texts) != [self.itemText(at) for at in range(self.count())]:

@@ -24,7 +24,15 @@ _NAME_PX: Final = 110
 def draw_connectivity(
     links: Sequence[PeerLink], health: ClusterHealth, theme: Theme, width: int, ratio: float
 ) -> QImage | None:
-    """Return the drawing, `width` device-independent pixels wide; None if there are too few or too many members."""
+    """Return a picture of the members and their links; None for fewer than 2 or more than `MAX_NODES` members.
+
+    Args:
+        links: Links between members of `health`. A failed link is dashed.
+        health: Supplies the members and their roles.
+        theme: Supplies the colours.
+        width: In device-independent pixels. The height follows from the number of members.
+        ratio: The device pixel ratio of the screen.
+    """
     members = health.members
     nodes = sorted_names(members)
     if not 2 <= len(nodes) <= MAX_NODES:

@@ -49,13 +49,15 @@ _ICON_PX: Final = 18
 
 
 class DetailLine(NamedTuple):
-    """One line of a list.
+    """One line for `lines` or `numbered`. All texts are plain, except `below`.
 
-    label:  a node or a time, at the left
-    emphasis: the beginning of the text, which is emphasized; `text` is the rest
-    right:  the time of a report
-    link:   where a click on the emphasized part leads, "" for nowhere
-    below:  HTML that follows the line
+    Attributes:
+        label: The left column, such as a node or a time.
+        emphasis: The emphasized beginning of the text.
+        text: The rest of the text.
+        right: The right column, such as the time of a report.
+        link: Where a click on the text leads; "" for nowhere.
+        below: HTML that follows the line.
     """
 
     label: str
@@ -67,9 +69,11 @@ class DetailLine(NamedTuple):
 
 
 class DetailsPage(QWidget):
-    """A subclass writes the HTML in `make_body`, and sets `title`. The side panel calls `refresh`.
+    """Base class of the text pages in the side panel, which calls `refresh`. Subclasses implement `make_body`.
 
-    subject: what the page is about. If it changes, the text scrolls to its beginning
+    Attributes:
+        title: The heading that the side panel shows. The subclass sets it.
+        subject: Identifies what the page is about. If it changes, the text scrolls to its beginning.
     """
 
     followed = Signal(str)
@@ -145,13 +149,22 @@ class DetailsPage(QWidget):
         follow()
 
     def message(self, key: str, text: str, *, is_open: bool = False) -> tuple[str, str]:
-        """Return the link that opens and closes a raw message, and its HTML while it is open."""
+        """Register a raw message that the user can expand and copy. Call it from `make_body`.
+
+        Args:
+            key: Identifies the message within the page.
+            text: The message as it arrived.
+            is_open: Always show the message expanded.
+
+        Returns:
+            The link target that expands and collapses the message, and the message as HTML, "" while it is collapsed.
+        """
         self._messages[key] = text
         shown = "" if key != self.opened and not is_open else message_html(text, _COPY + key, self._view.theme)
         return _RAW + key, shown
 
     def clock_text(self, at_ns: int) -> str:
-        """Return a time as advice names it: one that can be found in a log, and never an age."""
+        """Return a clock time, even if relative times are selected, so that the user can find it in a log."""
         return short_time(at_ns, self._view.now_ns, clock_style(self._view.times))
 
     def copy_text(self) -> None:
@@ -342,23 +355,23 @@ class DetailsText(QTextBrowser):
 
 
 def paragraph(emphasis: str, text: str = "") -> str:
-    """Return a paragraph that begins with emphasized text."""
+    """Return an HTML paragraph of `emphasis` in bold, and then `text`. Both are escaped, and either can be ""."""
     return f"<p>{_emphasized(emphasis, text)}</p>"
 
 
 def link_line(text: str, link: str, theme: Theme) -> str:
-    """Return a paragraph that is a link."""
+    """Return an HTML paragraph with `text`, in the theme's accent colour, that leads to `link`. Both are escaped."""
     return f'<p><a style="color:{theme.accent.name()}" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
 
 
 def section(title: str, *body: str) -> str:
-    """Return a section; "" if it is empty."""
+    """Return a heading with the plain text `title`, followed by the HTML `body`; "" if the body is empty."""
     content = "".join(body)
     return f'<p class="heading">{html.escape(title)}</p>{content}' if content else ""
 
 
 def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
-    """Return advice, with a link that copies each command. `shorten` is applied to the sentences only."""
+    """Return advice as HTML, with a link that copies each command. `shorten` is applied to the sentences only."""
     found = []
     for step in items:
         found.append(cited(shorten(step.what), shorten(step.why), "etcd's instructions", step.link))
@@ -372,14 +385,22 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
 
 
 def cited(emphasis: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
-    """Return a statement, and below it its source, with a quote or as a link; "" if there is no statement."""
+    """Return a statement as HTML, with its source below; "" if there is no statement.
+
+    Args:
+        emphasis: The emphasized beginning of the statement.
+        text: The rest of the statement.
+        source: The caption of the quote, or the text of the link. It is not shown without either.
+        link: The target of the link, which is the only argument that is not escaped; "" for none.
+        quote: A verbatim line from the source; "" for none.
+    """
     below = f'<p class="quote">{html.escape(quote)}</p><p class="faint">{html.escape(source)}</p>' if quote else ""
     below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(emphasis, text)}</p>{below}' if emphasis or text else ""
 
 
 def numbered(items: Sequence[DetailLine]) -> str:
-    """Return a list whose lines have numbers in circles, like the marks above the graphs."""
+    """Return an HTML list whose lines have numbers in circles, like the marks above the graphs; "" without items."""
     rows = "".join(
         f'<tr><td width="25">{_icon(str(number))}</td><td width="68" class="faint">{html.escape(item.label)}</td>'
         f"<td>{_emphasized(item.emphasis, item.text)}</td></tr>"
@@ -393,7 +414,7 @@ def _icon(name: str) -> str:
 
 
 def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
-    """Return a list with labels in a column of this width."""
+    """Return an HTML table with one row per item, and labels in a column `label_px` wide; "" without items."""
     if not items:
         return ""
     rows = []
@@ -412,7 +433,13 @@ def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]], old: Sequence[int] = ()) -> str:
-    """Return a table with a name and a value for each column of `head`. The columns `old` (from 1) are dimmed."""
+    """Return an HTML table of plain texts.
+
+    Args:
+        head: The titles of the value columns; at least one.
+        rows: Each has a name, and then one value per title.
+        old: The value columns to dim, counted from 1.
+    """
     widths = ('width="35%"', *[""] * (len(head) - 1))
     cells = "".join(f'<td {px} class="faint">{html.escape(text)}</td>' for px, text in zip(widths, head, strict=True))
     body = [f'<tr><td width="31%"></td>{cells}</tr>']
@@ -435,7 +462,13 @@ def _emphasized(emphasis: str, text: str) -> str:
 
 
 def message_html(text: str, copy: str, theme: Theme) -> str:
-    """Return a raw message with a link that copies it."""
+    """Return a raw message as HTML, formatted by `pretty`.
+
+    Args:
+        text: The message; "" shows that nothing was received.
+        copy: The target of the link *Copy message*.
+        theme: Supplies the colours.
+    """
     shown = _JSON_KEY.sub(rf'<span style="color:{theme.text_secondary.name()}">\1</span>', html.escape(pretty(text)))
     shown = shown or "No message: nothing was received in this second."
     link = f'<a href="{copy}">Copy message</a>' if text else ""
@@ -459,7 +492,7 @@ def pretty(text: str) -> str:
 
 
 def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
-    """Return `03:12:09`, on another day `23 Dec 03:12`, or an age; "" if it is unknown."""
+    """Return `at_ns` as `03:12:09`, as `23 Dec 03:12` on another day than `now_ns`, or as an age; "" for None."""
     if at_ns is None:
         return ""
     if times is TimeStyle.RELATIVE:

@@ -74,8 +74,11 @@ _RELATIONS: Final = {
 class EventDetails(DetailsPage):
     """Shows the event given by `show_event` until another is selected, even if memory no longer has it.
 
-    find_older: returns events that memory no longer has
-    incidents:  returns those of the cluster
+    Args:
+        view: Supplies the cluster.
+        tasks: Runs the reading of the journal.
+        find_older: Returns the event with a number that is no longer in memory; None if it was deleted.
+        incidents: Returns all incidents of the cluster.
     """
 
     event_activated = Signal(object)
@@ -112,7 +115,12 @@ class EventDetails(DetailsPage):
         return self._row
 
     def show_event(self, number: int | None, row: Row | None = None) -> None:
-        """Show the event of this number, in the words of its row. A row can be without an event."""
+        """Show an event or a timeline row. With neither, clear the page.
+
+        Args:
+            number: The number of the event; None for a row without an event.
+            row: Supplies the title and the time; None to derive them from the event.
+        """
         if self._loading is not None:
             self._tasks.cancel(self._loading)
         self._number, self._recorded_related, self._loading, self.opened = number, (), None, ""
@@ -126,7 +134,13 @@ class EventDetails(DetailsPage):
         self.redraw()
 
     def show_sample(self, row: Row, key: SeriesKey, found: Callable[[Observation], None]) -> None:
-        """Show the sample of a series in the words of a row, and the message that had it, which `found` is given."""
+        """Show a sample of a graph, and load the message that contained it.
+
+        Args:
+            row: Supplies the title and the time of the sample.
+            key: The series of the sample.
+            found: Called with the message, if it is found.
+        """
         self.show_event(None, row)
         self._sample = row, None
         if (source := self._view.source) is not None:

@@ -46,9 +46,14 @@ class _Text(QPlainTextEdit):
 
 
 class NoteDialog(ModalDialog):
-    """Open the dialog with `show_dialog`. `text` is the result if it is accepted, "" for a bookmark without a note.
+    """Asks for the note of a bookmark. Open it with `show_dialog`; if it is accepted, read `text`, which can be "".
 
-    `problem` says why the text could not be saved, if the dialog is opened again.
+    Args:
+        parent: The window or dialog below this dialog.
+        title: The text of the title bar.
+        on: What the bookmark refers to; see `instant_about`.
+        text: The initial note.
+        problem: Why the previous attempt to save failed; "" at first.
     """
 
     def __init__(self, parent: QWidget, *, title: str, on: str, text: str = "", problem: str = "") -> None:
@@ -80,7 +85,14 @@ class NoteDialog(ModalDialog):
 
 
 def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeStyle) -> str:
-    """Return what a new bookmark refers to, as a line for its dialog."""
+    """Return what a new bookmark refers to, as a line for its dialog.
+
+    Args:
+        at_ns: The time of the bookmark, or the start of its range.
+        until_ns: The end of the range; None for a single time.
+        summary: The summary of the bookmarked event; "" for none. With an event, `until_ns` is ignored.
+        style: The time format.
+    """
     at = date_time_text(at_ns, style, with_zone=True)
     if summary:
         return f"Event at {at}: {summary}"
@@ -104,9 +116,13 @@ class _LoadedNotes(NamedTuple):
 class NotesController:
     """Adds, changes and deletes bookmarks.
 
-    show_error: shows an error
-    changed: called if the bookmarks in the file have changed
-    go:      called with a bookmark that the user wants to see
+    Args:
+        window: The parent of the dialogs.
+        tasks: Runs the dialogs and the work on files.
+        view: Supplies the journal or recording that has the bookmarks.
+        show_error: Shows an error message to the user.
+        changed: Called after the bookmarks in the file have changed.
+        go: Called with a bookmark that the user wants to see.
     """
 
     def __init__(
@@ -145,7 +161,13 @@ class NotesController:
             self._tasks.start(self._load(self._path))
 
     def bookmark(self, event: int | None, span: tuple[int, int | None] | None) -> None:
-        """Ask for a text and save it for the event; without one for the range, and otherwise for the time."""
+        """Ask for a note and save a bookmark, in a task. Do nothing while another note is being asked for.
+
+        Args:
+            event: The number of the event to mark. If it is None or was deleted, `span` is marked.
+            span: Start and end in epoch nanoseconds, without an end for a single time. None for the source's current
+                time.
+        """
         self._start(partial(self._bookmark, event, span))
 
     def show_list(self) -> None:

@@ -35,7 +35,13 @@ class NotesModel(TableModel[Note]):
         self._style = TimeStyle.UTC
 
     def show(self, notes: Sequence[Note], summaries: dict[int, str], style: TimeStyle) -> None:
-        """Show these notes. `summaries` are those of their events, by number."""
+        """Replace the rows, if anything has changed.
+
+        Args:
+            notes: The notes, ordered by time.
+            summaries: The summaries of the bookmarked events, by event number.
+            style: The time format. Relative times are shown as clock times.
+        """
         style = clock_style(style)
         if (list(notes), summaries, style) != (self.rows, self._summaries, self._style):
             self._summaries, self._style = summaries, style
@@ -94,7 +100,7 @@ class NotesDialog(Dialog):
         self.show_notes(self.model.rows, self.summaries)
 
     def show_notes(self, notes: Sequence[Note], summaries: dict[int, str]) -> None:
-        """Show these notes, and keep the selection."""
+        """Show these notes, and keep the selection. `summaries` maps the numbers of their events to one line each."""
         self.summaries = summaries
         before = self._selected()
         self.model.show(notes, summaries, self._style)
@@ -148,7 +154,13 @@ class NotesDialog(Dialog):
 
 
 def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
-    """Return the summary of its event, or the length of its range."""
+    """Return what a bookmark refers to: the summary of its event, length and end of its range, or `this time`.
+
+    Args:
+        note: The bookmark.
+        summaries: Summaries by event number. A missing event is described as deleted.
+        style: The time format.
+    """
     if note.event is not None:
         return summaries.get(note.event) or "an event deleted by retention"
     if note.until_ns is not None:

@@ -31,8 +31,15 @@ _FILTERS: Final = (
 class PlaybackController:
     """The actions for recordings and bookmarks.
 
-    selected: returns the selected row
-    saved:    is called with each recording that the user saved
+    Args:
+        host: Opens the files.
+        window: The parent of the dialogs.
+        tasks: Runs the dialogs and the work on files.
+        view: Supplies the shown cluster and incident.
+        graphs: Supplies the selected and the visible time range.
+        selected: Returns the timeline row that a new bookmark refers to, or None.
+        show_error: Shows an error message to the user.
+        saved: Called with the path of each recording that the user saved.
     """
 
     def __init__(

@@ -42,7 +42,14 @@ Span = tuple[int | None, int | None]
 
 @dataclass(frozen=True)
 class TimeSpanOption:
-    """A time range that can be selected. `detail` is shown fainter; `is_default` selects it initially."""
+    """A time range that `SaveDialog` offers.
+
+    Attributes:
+        text: The label of the radio button.
+        span: Start (inclusive) and end (exclusive) in epoch nanoseconds; None for no limit.
+        detail: Shown fainter after the label.
+        is_default: The option is selected initially.
+    """
 
     text: str
     span: Span
@@ -52,7 +59,13 @@ class TimeSpanOption:
 
 @dataclass(frozen=True)
 class FileKind:
-    """The kind of file: its texts and its file extension."""
+    """What a `SaveDialog` writes.
+
+    Attributes:
+        title: The title of the dialog.
+        explanation: Sentences about the contents of the file.
+        suffix: The file extension, with its dot.
+    """
 
     title: str
     explanation: str
@@ -64,7 +77,16 @@ WriteSpan = Callable[[Span, Path, Progress, IsCancelled], Awaitable[str]]
 
 
 class SaveDialog(WritingDialog):
-    """Asks which part of a recording is wanted."""
+    """Asks for a time range of a recording and a file name, and writes the file.
+
+    Args:
+        kind: The texts of the dialog.
+        choices: The time ranges, of which one must be the default.
+        path: The suggested file.
+        write: Writes the chosen range, and returns the sentence to show. It raises `WritingError` on failure.
+        tasks: Runs the writing.
+        parent: A widget of the window that the dialog belongs to.
+    """
 
     def __init__(
         self,
@@ -111,10 +133,14 @@ _WriteFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
 
 
 class SaveController:
-    """Opens the dialogs.
+    """Opens the dialogs that save a recording or an incident report.
 
-    show_error: shows an error if there is nothing to save
-    saved:   is called with a new recording
+    Args:
+        window: The parent of the dialogs.
+        tasks: Runs the writing.
+        view: Supplies the journal or recording to save from.
+        show_error: Called with a sentence if there is nothing to save.
+        saved: Called with the path of each new recording.
     """
 
     def __init__(
@@ -134,7 +160,10 @@ class SaveController:
     def save_recording(
         self, selected: Range | None, view: Range | None, description: IncidentDescription | None
     ) -> SaveDialog | None:
-        """Open the dialog for a recording; return None if nothing is recorded."""
+        """Open and return the dialog that saves a recording. If nothing is recorded, show an error and return None.
+
+        The arguments are the time ranges to offer, as for `time_span_options`.
+        """
         kind = FileKind(
             "Save a recording",
             "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
@@ -145,7 +174,10 @@ class SaveController:
     def write_report(
         self, selected: Range | None, view: Range | None, description: IncidentDescription | None
     ) -> SaveDialog | None:
-        """Open the dialog for a report; return None if nothing is recorded."""
+        """Open and return the dialog that writes a report. If nothing is recorded, show an error and return None.
+
+        The arguments are the time ranges to offer, as for `time_span_options`.
+        """
         kind = FileKind(
             "Incident report",
             "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
@@ -193,10 +225,16 @@ def time_span_options(
     is_opened: bool = False,
     description: IncidentDescription | None = None,
 ) -> tuple[TimeSpanOption, ...]:
-    """Return the time ranges to offer: the selected one, the last minutes before `end_ns`, the visible one, all.
+    """Return the time ranges to offer for saving. Exactly one is the default.
 
-    is_opened: the source is an opened recording, which is already limited to what matters
-    description:     the incident that the window shows, which is offered first
+    Args:
+        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end.
+        selected: Start and end of the range that the user selected, in epoch nanoseconds, if any. It is the default.
+        view: The visible range of the graphs; None to leave it out.
+        style: The time format.
+        is_opened: The source is an opened recording, which is already limited to what matters. Without a selection or
+            an incident, the default is then everything instead of 30 minutes.
+        description: The incident that the window shows, if any. It is offered first.
     """
     style = clock_style(style)
     # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.

@@ -17,10 +17,14 @@ if TYPE_CHECKING:
 
 
 class SettingsController(QObject):
-    """Creates the dialog when it is first needed.
+    """Opens the settings dialog, which is created when it is first needed, and reports mistakes in the file.
 
-    names_for: returns the possible keys of a setting that is a table, with their titles
-    show_error: shows the mistakes in the settings file; called with "" once they are corrected
+    Args:
+        settings: The user's settings.
+        window: The parent of the dialog.
+        tasks: Runs the test of the alerts.
+        names_for: Given the path of a setting that is a table, returns its possible keys with their titles.
+        show_error: Shows the mistakes in the settings file. Called with "" once they are corrected.
     """
 
     opening = Signal()

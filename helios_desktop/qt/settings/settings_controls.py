@@ -42,7 +42,13 @@ class Control:
 
 
 def control_for(setting: Setting, on_change: OnChange, names: Mapping[str, str]) -> Control:
-    """Create the control. `on_change` is called with each new value. `names` are the keys of a table, with titles."""
+    """Create the control that suits the type of a setting.
+
+    Args:
+        setting: The setting to edit.
+        on_change: Called with each value that the user enters.
+        names: For a table, the possible keys with their titles. Otherwise unused.
+    """
     control = _control(setting, setting.type, on_change, names)
     control.widget.setAccessibleName(setting.title)
     control.widget.setAccessibleDescription(setting.about)

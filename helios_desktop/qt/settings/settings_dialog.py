@@ -34,7 +34,13 @@ Put = Callable[[tuple[str, ...], Any], None]
 
 
 class SettingRow(QWidget):
-    """One setting: its title, its description, its control, and a reset button if it was changed."""
+    """One setting: its title, its description, its control, and a reset button if it was changed.
+
+    Args:
+        setting: The setting to edit.
+        put: Saves a value under the setting's path. The row shows a `SettingsError` that it raises.
+        names: For a table, the possible keys with their titles.
+    """
 
     def __init__(self, setting: Setting, put: Put, names: Mapping[str, str]) -> None:
         super().__init__()
@@ -107,10 +113,13 @@ class SettingRow(QWidget):
 
 
 class SettingsDialog(ModalDialog):
-    """Changes apply immediately.
+    """A form with all settings. Changes are saved and applied immediately.
 
-    names_for: returns the possible keys of a setting that is a table, with their titles
-    footers:   widgets below a setting, by its path
+    Args:
+        settings: The settings to show and change.
+        parent: A widget of the window that the dialog belongs to.
+        names_for: Given the path of a setting that is a table, returns its possible keys with their titles.
+        footers: Widgets to place below a setting, by the setting's path.
     """
 
     def __init__(
@@ -195,7 +204,7 @@ class SettingsDialog(ModalDialog):
 
 
 class AlertTest(QWidget):
-    """A button, and beside it the result for each target."""
+    """A button that sends a test alert to the webhook and the command, with the result for each beside it."""
 
     def __init__(self, settings: LiveSettings, tasks: Tasks) -> None:
         super().__init__()

@@ -29,7 +29,11 @@ _LONG_TITLE: Final = "★ node10 was unreachable"
 
 
 class NodeCards(QWidget):
-    """The `cards` by node. A click opens a node, and another click on it closes it."""
+    """A grid with one card per node. A click opens the details of a node, and a second click closes them.
+
+    Attributes:
+        cards: The cards by node ID.
+    """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -135,9 +139,9 @@ class NodeCard(RowButton):
         """Show a node.
 
         Args:
-            card: What to say about it.
-            colour: That of its lines in the graphs.
-            labels: The values to show; None for only the title.
+            card: The texts and the state of the node.
+            colour: The colour of the node's lines in the graphs.
+            labels: The labels of the values to show; None for only the title.
             room: The width for the texts, in pixels.
         """
         view, theme = self._view, self._view.theme

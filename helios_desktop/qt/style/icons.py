@@ -69,7 +69,17 @@ LEVEL_SYMBOLS: Final = {
 
 @lru_cache(maxsize=512)
 def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
-    """Return a symbol in the colour `#rrggbb`. Raises `KeyError` if there is none of this name."""
+    """Return a symbol on a transparent background. The result is cached, so do not paint on it.
+
+    Args:
+        name: A key of `SHAPES`.
+        colour: `#rrggbb`.
+        size_px: Width and height, in device-independent pixels.
+        ratio: The device pixel ratio of the screen.
+
+    Raises:
+        KeyError: There is no symbol of this name.
+    """
     drawing = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">{SHAPES[name]}</svg>'
     renderer = QSvgRenderer(QByteArray(drawing.replace("currentColor", colour).encode()))
     pixmap = QPixmap(round(size_px * ratio), round(size_px * ratio))
@@ -82,14 +92,22 @@ def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixm
 
 
 def draw_symbol(painter: QPainter, name: str, centre: QPointF, colour: QColor, size_px: float = ICON_PX) -> None:
-    """Draw a symbol around this point. Raises `KeyError` if there is none of this name."""
+    """Draw the symbol `name` around `centre`, `size_px` wide and high.
+
+    Raises:
+        KeyError: The name is not in `SHAPES`.
+    """
     ratio = painter.device().devicePixelRatioF()
     left, top = (round((coordinate - size_px / 2) * ratio) / ratio for coordinate in (centre.x(), centre.y()))
     painter.drawPixmap(QPointF(left, top), symbol_pixmap(name, colour.name(), size_px, ratio))
 
 
 def line_icon(name: str, colour: QColor) -> QIcon:
-    """Return a symbol as an icon for buttons and menus. Raises `KeyError` if there is none of this name."""
+    """Return a symbol as an icon for buttons and menus.
+
+    Raises:
+        KeyError: The name is not in `SHAPES`.
+    """
     icon = QIcon()
     for ratio in _RATIOS:
         icon.addPixmap(symbol_pixmap(name, colour.name(), ICON_PX, ratio))

@@ -14,12 +14,21 @@ WIDE_PX: Final = 2_560
 
 
 class Measures(NamedTuple):
-    """Font sizes, heights and widths.
+    """Sizes in pixels. `ui_font` scales the four font sizes; `measures_for` has already scaled the others.
 
-    axis, body, title, headline: font sizes, which `ui_font` scales; the others are already scaled
-    header:    the area in the colour of the cluster's health, including the top bar
-    gutter:    left of the lanes at most, for the names of nodes
-    names:     right of the graphs, for their legends
+    Attributes:
+        axis: The font size of axes.
+        body: The font size of normal text.
+        title: The font size of titles.
+        headline: The font size of the headline.
+        top_bar: The height of the top bar.
+        header: The height of the area in the colour of the cluster's health, including the top bar.
+        lane: The height of a lane.
+        row: The height of a timeline row.
+        button: The height of a button.
+        gutter: The maximum width at the left of the lanes, for the names of nodes.
+        inspector: The default width of the side panel.
+        names: The width at the right of the graphs, for their legends.
     """
 
     axis: int = 11

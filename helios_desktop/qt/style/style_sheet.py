@@ -235,9 +235,14 @@ def header_sheet(px: int) -> str:
 
 
 def style_sheet(name: str, **colours: QColor) -> str:
-    """Return the style sheet with these colours, and with the icons of the theme `name`.
+    """Return the style sheet of a window.
 
-    Raises `KeyError` if a colour is missing.
+    Args:
+        name: The name of the theme, "dark" or "light", which selects the icons.
+        **colours: The colours, named like the fields of `Theme`.
+
+    Raises:
+        KeyError: A colour is missing.
     """
     names = {
         role: colour.name(QColor.NameFormat.HexRgb if colour.alpha() == 255 else QColor.NameFormat.HexArgb)

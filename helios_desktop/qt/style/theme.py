@@ -46,8 +46,12 @@ _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.t
 class Band(NamedTuple):
     """The colours of a filled area that shows a state: the header of the window, the card of a node or of a cluster.
 
-    fill:    the area; `emphasis` is the headline and the symbol, `text` the sentence, `muted` the duration and controls
-    button:  a button on it
+    Attributes:
+        fill: The background.
+        emphasis: The headline and the symbol.
+        text: The sentence.
+        muted: The duration and the controls.
+        button: The background of a button.
     """
 
     fill: QColor
@@ -59,18 +63,41 @@ class Band(NamedTuple):
 
 @dataclass(frozen=True)
 class Theme:
-    """Named colours.
+    """The colours of the window, named by their use.
 
-    background:     the window; `surface` is the inspector, the banner, selected rows and buttons on the window
-    hairline:       grid lines; `mark` is for follower lanes, bars of events, and what comes later in a replay
-    text:           names, values and the first line of a graph; text_secondary: sentences and labels;
-                    text_tertiary: figures of axes, durations, the second line of a graph
-    accent:         the leader and the focus; accent_fill with on_accent: the top bar in a replay
-    healthy:        the dot before the headline
-    warning, critical: symbols and lines; their other colours are for filled areas (see `band`)
-    no_leader:      behind the cause of an outage; no_leader_certain: time that certainly was without writes
-    dialog:         dialogs, menus and the palette; dialog_button: a button or a selected row on them
-    field:          inputs, with a border in field_line
+    Attributes:
+        name: Which of the two themes this is.
+        background: The window.
+        surface: The side panel, the banner, selected rows and buttons on the window.
+        hairline: Grid lines.
+        mark: Follower lanes, markers, hatching and borders.
+        text: Names, values and the first line of a graph.
+        text_secondary: Sentences and labels.
+        text_tertiary: Figures of axes, durations, and the second line of a graph.
+        accent: The leader and the focus.
+        accent_fill: The top bar in a replay.
+        on_accent: Text on `accent_fill`.
+        healthy: The dot before the headline.
+        warning: Symbols and lines of a warning.
+        warning_text: The text of a warning.
+        warning_band: The background of a degraded area; see `band`.
+        warning_band_secondary: Muted text on `warning_band`.
+        warning_button: A button on `warning_band`.
+        critical: Symbols and lines of a critical state.
+        critical_text: The text of an error or a critical state.
+        critical_fill: The background of a critical area; see `band`.
+        critical_fill_muted: A variant of `critical_fill` that is darker in the dark theme.
+        critical_button: A button on `critical_fill`.
+        on_critical: Text on `critical_fill`.
+        on_critical_secondary: Muted text on `critical_fill`.
+        on_critical_hairline: Lines on `critical_fill`.
+        no_leader: The background of the cause of an outage.
+        no_leader_certain: A time that certainly was without writes.
+        dialog: Dialogs, menus and the command palette.
+        dialog_button: A button or a selected row on `dialog`.
+        field: The background of inputs.
+        field_line: The border of inputs.
+        scrim: The translucent layer that dims the window.
     """
 
     name: Literal["dark", "light"]
@@ -248,7 +275,9 @@ def text_colour_on(background: QColor) -> QColor:
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:
     """Return the proportional font with tabular digits, so that changing numbers do not jitter.
 
-    px: its size unless the system has a larger font
+    Args:
+        px: The size in pixels. It is scaled up here if the system has a larger font.
+        weight: The font weight.
     """
     return QFont(_shared_font(scaled(px), weight))
 
@@ -268,8 +297,10 @@ def _shared_font(px: int, weight: QFont.Weight) -> QFont:
 def load_fonts() -> None:
     """Load the bundled fonts. Call it once, after the QApplication and before any widget is created.
 
-    Existing widgets would keep the font of the system. Raises `RuntimeError` if a font cannot be loaded: without one,
-    every glyph may be an empty box.
+    Existing widgets would keep the font of the system.
+
+    Raises:
+        RuntimeError: A font cannot be loaded. Without it, every glyph may be an empty box.
     """
     folder = files("helios_resources") / "fonts"
     for name in _FONT_FILES:
@@ -339,7 +370,13 @@ def palette(theme: Theme) -> QPalette:
 
 
 def page_style(theme: Theme, px: int, gap_px: int) -> str:
-    """Return the style sheet of a page of rich text whose letters have this size, with a gap above each heading."""
+    """Return the CSS for a page of rich text.
+
+    Args:
+        theme: Supplies the colours.
+        px: The font size of the page, before scaling with the system's font.
+        gap_px: The space above each heading.
+    """
     px = scaled(px)
     height = px + 5
     text, muted, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()

@@ -25,7 +25,10 @@ _TIPS: Final = {
 
 
 class Chips(QWidget):
-    """Rare kinds, those without rows and those without room are in the menu of `more`."""
+    """One toggle button per kind of timeline row, with the number of such rows.
+
+    Rare kinds, kinds without rows and chips that do not fit are in the menu of the button `more`.
+    """
 
     changed = Signal()
     """The user has clicked a chip."""
@@ -68,7 +71,7 @@ class Chips(QWidget):
         self.changed.emit()
 
     def show_counts(self, counts: Mapping[RowKind, int | None]) -> None:
-        """Write the counts. A kind that is left out is still being counted; one with None is not counted."""
+        """Show the number of rows per kind. A missing kind is still being counted; a kind with None is not counted."""
         if counts == self._counts:
             return
         self._counts = counts

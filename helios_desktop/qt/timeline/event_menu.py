@@ -19,7 +19,14 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
-    """Copies the selected rows in their order, or calls `show_message` with the reason why that is impossible."""
+    """Copies the selected timeline rows to the clipboard, from top to bottom.
+
+    Args:
+        rows: The list with the selection.
+        model: Formats a row as text.
+        read: Returns the event with a number; None if it was deleted.
+        show_message: Called with a sentence if no row is selected.
+    """
 
     def __init__(
         self,
@@ -71,7 +78,7 @@ class EventCopier:
 
 
 def filter_choices(event_filter: EventFilter, row: Row) -> list[tuple[str, EventFilter]]:
-    """Return the filters that a right click on a row offers, with their names."""
+    """Return the menu text and the resulting filter for each way to change `event_filter` by a value of `row`."""
     choices = []
     for name in row.nodes:
         node = frozenset({name})
@@ -101,7 +108,15 @@ def event_menu(
     choose: Callable[[EventFilter], None],
     parent: QWidget,
 ) -> QMenu:
-    """Return what a right click offers on a row."""
+    """Return the context menu of a timeline row. It is deleted when it closes.
+
+    Args:
+        row: The row under the pointer.
+        copier: Carries out the *Copy* entries.
+        event_filter: The current filter.
+        choose: Called with the new filter if the user picks one.
+        parent: The owner of the menu.
+    """
     menu = QMenu(parent)
     menu.aboutToHide.connect(menu.deleteLater)
     for text, other in filter_choices(event_filter, row):

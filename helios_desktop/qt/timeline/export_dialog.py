@@ -55,9 +55,16 @@ _FORMAT: Final = "export/format"
 
 
 class ExportDialog(WritingDialog):
-    """Exports what a query selects of the shown cluster or recording, as it is when the dialog is created.
+    """Exports timeline rows of the shown cluster or recording, as it is when the dialog is created.
 
-    Raises `ValueError` if the view shows neither.
+    Args:
+        view: Supplies the source, and stores the last folder and format.
+        tasks: Runs the counting, the preview and the writing.
+        query: The preselected rows. The dialog also offers this query without its time range, and everything.
+        parent: A widget of the window that the dialog belongs to.
+
+    Raises:
+        ValueError: The view has no source.
     """
 
     def __init__(self, view: ViewContext, tasks: Tasks, query: Query, parent: QWidget | None = None) -> None:
@@ -99,7 +106,7 @@ class ExportDialog(WritingDialog):
 
     @property
     def query(self) -> Query:
-        """The selected rows."""
+        """The query that the user has chosen under *Rows*."""
         return next(query for query, button in zip(self._queries, self.scopes, strict=True) if button.isChecked())
 
     @property

@@ -57,7 +57,12 @@ class _FilterField(SearchField):
 
 
 class TimelineHeader(QWidget):
-    """`filter` is what the text says. Its field is in a second line, which is shown only while it is needed."""
+    """The chips and buttons above the timeline, and a search field that is shown only while it is needed.
+
+    Attributes:
+        filter: The last valid filter in the search field. Set it with `choose`.
+        chips: Select the kinds of rows.
+    """
 
     changed = Signal()
     """The filter has changed, or the chips that are chosen."""
@@ -94,7 +99,7 @@ class TimelineHeader(QWidget):
         self.chips.choose()
 
     def choose(self, event_filter: EventFilter) -> None:
-        """Filter by this, and write it into the search field."""
+        """Apply a filter, and write it into the search field. Emit `changed` if it differs from the current filter."""
         self._typing.stop()
         self.search.setText(filter_text(event_filter))
         self._apply(event_filter)
@@ -119,7 +124,13 @@ class TimelineHeader(QWidget):
         self._show_filter()
 
     def show_counts(self, counts: Mapping[RowKind, int | None], listed: Collection[RowKind], problem: str) -> None:
-        """Write how many rows match, or a problem. A kind that is left out is still being counted."""
+        """Show beside the search field how many rows match the filter.
+
+        Args:
+            counts: The matches per kind. A missing kind is still being counted; None means that it is not counted.
+            listed: The kinds that the timeline lists. Matches of other kinds are mentioned separately.
+            problem: An error to show instead; "" for none.
+        """
         if problem:
             self.show_message(problem, is_error=True)
         elif self.filter != EventFilter() and not self._has_error:

@@ -29,11 +29,18 @@ _MAX_ROWS: Final = 10_000
 
 
 class Page(NamedTuple):
-    """Neighbouring rows, newest first, and what is known about the others.
+    """The loaded part of the timeline, and totals of the whole timeline.
 
-    unseen: how many of the newest `STEP` rows are left out because the rows are held
-    counts: of all rows that match the filter, except periodic messages
-    elections: how many of them match the filter
+    Attributes:
+        rows: Consecutive rows that match the query, newest first.
+        groups: The same rows, with repeats grouped.
+        has_older: More rows may exist before `rows`.
+        has_newer: More rows may exist after `rows`.
+        unseen: How many of the newest `STEP` rows are left out because the list is held still.
+        counts: The number of all rows that match the filter, by kind, except periodic messages.
+        incidents: All incidents, oldest first, regardless of the filter.
+        notes: All notes, regardless of the filter.
+        elections: The number of elections that match the filter.
     """
 
     rows: Sequence[Row] = ()
@@ -48,7 +55,14 @@ class Page(NamedTuple):
 
 
 class Pager:
-    """Makes a page from the one that is shown. It belongs to the thread of the timeline."""
+    """Computes the next `Page` from the shown page. Create and use it only in a job of `Loader.run`.
+
+    Args:
+        timeline: The timeline that the job was given.
+        query: Selects the rows.
+        zone: The time zone for grouping.
+        shown: The current page; an empty `Page` at first.
+    """
 
     def __init__(self, timeline: Timeline, query: Query, zone: Zone, shown: Page) -> None:
         self._timeline, self._query, self._zone, self._shown = timeline, query, zone, shown
@@ -63,19 +77,19 @@ class Pager:
         return self._continued(self._shown.rows)._replace(has_newer=self._shown.has_newer, unseen=self._shown.unseen)
 
     def newer(self) -> Page:
-        """Return the rows that are shown, and some after them."""
+        """Return the shown rows, of which there must be at least one, and up to `STEP` newer rows."""
         shown = self._shown
         added = self._timeline.oldest(self._query, STEP, shown.rows[0].position)
         return self._page([*added[::-1], *shown.rows], shown.has_older)._replace(has_newer=len(added) == STEP)
 
     def around(self, at_ns: int) -> Page:
-        """Return the rows next to a time."""
+        """Return up to `STEP` rows on each side of a time."""
         rows = self._timeline.around(self._query, at_ns, STEP)
         later = sum(row.at_ns > at_ns for row in rows)
         return self._page(rows, len(rows) - later == STEP)._replace(has_newer=later == STEP)
 
     def followed(self) -> Page:
-        """Return the newest rows. Thousands can be grouped into one, so the older ones are not read again."""
+        """Return the shown rows with the new arrivals. A group can have thousands of rows, so older rows are reused."""
         shown, head = self._shown, self._timeline.newest(self._query, STEP)
         if len(head) < STEP:
             return self._page(head, False)
@@ -89,7 +103,7 @@ class Pager:
         return self._page(rows, shown.has_older)
 
     def held(self) -> Page:
-        """Return the rows that are shown, and count those that have arrived."""
+        """Return the shown rows, updated but without new arrivals, which are counted in `unseen`."""
         shown = self._shown
         page = self._page([self._latest(row) for row in shown.rows], shown.has_older)
         keys = {row.key for row in shown.rows}
@@ -128,7 +142,12 @@ class Pager:
 
 
 class Loader:
-    """The timeline of a file, of a live cluster, or of both. `close` it."""
+    """Runs jobs on a `Timeline` in a thread, one at a time. Call `close` at the end.
+
+    Args:
+        path: The journal or recording; None for only the events in memory.
+        live: The monitored cluster; None for only the file.
+    """
 
     def __init__(self, path: Path | None, live: ClusterSource | None) -> None:
         self._path, self._live = path, live
@@ -146,7 +165,12 @@ class Loader:
         self._updates.append(None if live is None else self._feed.take(live.log, live.state, live.now_ns()))
 
     async def run(self, job: Callable[[Timeline], T]) -> T:
-        """Return the result of a job, which runs in a thread. Raises `PatternError`, or one of `FAILURES`."""
+        """Call `job` with the timeline in a thread, and return its result.
+
+        Raises:
+            PatternError: The search pattern of the job's filter cannot be used.
+            sqlite3.Error: The file cannot be read. Catch `FAILURES`, which has the other errors of a journal too.
+        """
         async with self._lock:
             try:
                 return await in_thread(lambda: job(self._updated()))

@@ -15,11 +15,14 @@ from helios_desktop.qt.widgets.labels import plain_tip
 
 
 class Line(NamedTuple):
-    """One line of the list.
+    """One line of the timeline: a row, a group of rows, or the heading of a day.
 
-    heading:   the day, if the line is the heading above `row`
-    grouped:    the rows that it stands for, which follow it if it `is_open`; empty for a single row
-    is_inside: it is one of those
+    Attributes:
+        row: The row, the summary of the group, or the row below the heading.
+        heading: The day if the line is a heading; otherwise "".
+        grouped: The rows of a group; empty for any other line.
+        is_open: The group is expanded, so its rows follow as lines of their own.
+        is_inside: The line is a row of an expanded group.
     """
 
     row: Row
@@ -30,12 +33,16 @@ class Line(NamedTuple):
 
     @property
     def key(self) -> str:
-        """What identifies it while other lines come and go."""
+        """The identity of the line, which stays the same while other lines are added and removed."""
         return f"day {self.heading}" if self.heading else self.row.key
 
 
 class TimelineModel(QAbstractListModel):
-    """`lines` are newest first. They are inserted, moved and removed one by one, so Qt keeps the selection."""
+    """The list model of the timeline. Lines are inserted, moved and removed in place, so Qt keeps the selection.
+
+    Attributes:
+        lines: The lines, newest first.
+    """
 
     about_to_change = Signal()
     changed = Signal()

@@ -35,12 +35,18 @@ Span = tuple[int, int]
 
 
 class TimelinePanel(QWidget):
-    """Nothing is done while the panel is hidden. Call `close_files` before the event loop ends.
+    """The timeline with its header. It is not refreshed while hidden. Call `close_files` before the event loop ends.
 
-    page:       the rows that are loaded
-    totals:     the counts of the last page without a filter; None before that
-    is_loading: another page is on its way
-    pinned_ns:  returns the time that is pinned on the graphs
+    Args:
+        view: Supplies the cluster or recording.
+        tasks: Runs the loading and the exports.
+        chosen_ns: Returns start and end of the graphs' range if the user has chosen its length; otherwise None.
+
+    Attributes:
+        page: The loaded rows.
+        totals: The counts by kind of the last page without a filter; None until such a page is loaded.
+        is_loading: Another page is being loaded.
+        pinned_ns: Returns the time that is pinned on the graphs, or None. The owner sets this function.
     """
 
     row_opened = Signal(object)
@@ -48,7 +54,6 @@ class TimelinePanel(QWidget):
     page_changed = Signal()
 
     def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], Span | None]) -> None:
-        """Create the panel. `chosen_ns` returns the range of the graphs if the user has chosen its length."""
         super().__init__()
         self._view, self._tasks, self._chosen_ns = view, tasks, chosen_ns
         self.pinned_ns: Callable[[], int | None] = lambda: None
@@ -150,7 +155,12 @@ class TimelinePanel(QWidget):
         self._show_query()
 
     def scroll_to(self, at_ns: int, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
-        """Bring the rows of a time into view, and select the one that is wanted, if it is listed."""
+        """Load the rows around a time in the background, and scroll to them.
+
+        Args:
+            at_ns: The time in epoch nanoseconds.
+            is_wanted: The first loaded row for which this returns True is selected.
+        """
 
         def show() -> None:
             if not self.rows.select(is_wanted):

@@ -33,7 +33,11 @@ _SYMBOLS: Final = {
 
 
 class RowDelegate(QStyledItemDelegate):
-    """`pointed` is the key of the line whose time is under the pointer on a graph."""
+    """Paints the lines of a `TimelineModel`.
+
+    Attributes:
+        pointed: The key of the line whose time is under the pointer on a graph; "" for none.
+    """
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
@@ -106,7 +110,15 @@ class RowDelegate(QStyledItemDelegate):
 
 
 def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_px: float) -> tuple[str, str]:
-    """Return both parts of a sentence, cut from its end."""
+    """Return `subject` and `rest`, cut with an ellipsis so that they fit into one line.
+
+    Args:
+        subject: The beginning of the sentence.
+        rest: The remainder, which follows after a space and is cut first.
+        subject_font: The font of `subject`.
+        rest_font: The font of `rest`.
+        room_px: The width for both parts.
+    """
     metrics = QFontMetricsF(subject_font)
     left_px = room_px - metrics.horizontalAdvance(f"{subject} ")
     rest = QFontMetricsF(rest_font).elidedText(rest, Qt.TextElideMode.ElideRight, left_px) if left_px > 0 else ""

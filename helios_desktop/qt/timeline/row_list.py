@@ -25,7 +25,10 @@ _FLAG: Final = QItemSelectionModel.SelectionFlag
 
 
 class RowList(QListView):
-    """A click, Enter, Right and Left open and close a grouped row. Selection and scrolling outlast a change of rows."""
+    """The list view of the timeline. It keeps its selection and scroll position when rows change.
+
+    A click, Enter, Right and Left expand and collapse a group.
+    """
 
     opened = Signal(object)
     """The user has gone to this `Row`."""
@@ -62,7 +65,7 @@ class RowList(QListView):
 
     @property
     def current(self) -> Row | None:
-        """The row that the user has gone to."""
+        """The row at the keyboard cursor; None if that row is not selected."""
         index = self.currentIndex()
         return self._model.lines[index.row()].row if self.selectionModel().isSelected(index) else None
 
@@ -72,7 +75,11 @@ class RowList(QListView):
         return list({row.key: row for line in lines for row in line.grouped or (line.row,)}.values())
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
-        """Select the first such row without a signal, and open its group. Return whether there is one."""
+        """Select the first row that satisfies `is_wanted`, and expand its group, without emitting `opened`.
+
+        Returns:
+            Whether such a row is listed.
+        """
         for line in self._model.lines:
             if not line.heading and (row := next(filter(is_wanted, line.grouped or (line.row,)), None)):
                 if line.grouped and not line.is_open:
@@ -89,7 +96,7 @@ class RowList(QListView):
             self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
 
     def point(self, at_ns: int | None) -> None:
-        """Highlight the row in view that is nearest to this time, if the time is among theirs; None for none."""
+        """Highlight the visible row nearest to a time. None, or a time outside the visible rows, highlights no row."""
         keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, ""
         if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
             nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
@@ -98,7 +105,12 @@ class RowList(QListView):
             self.viewport().update()
 
     def show_others(self, newer: str, *, has_older: bool) -> None:
-        """Offer the rows that are not listed. `newer` is the text of that button, "" for none."""
+        """Show or hide the buttons that lead to rows that are not listed.
+
+        Args:
+            newer: The text of the upper button, such as `3 new`; "" hides it.
+            has_older: Older rows exist. Their button appears only if the list is too short to scroll.
+        """
         self.newer.setText(newer)
         self.newer.setVisible(bool(newer))
         self.older.setVisible(has_older and not self.verticalScrollBar().maximum())

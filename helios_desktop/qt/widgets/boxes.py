@@ -10,13 +10,27 @@ Margins = tuple[int, int, int, int]
 
 
 def hbox(*parts: Part, gap: int = 8, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
-    """Return a row, in which the part `grows` gets the room that is left."""
+    """Return a horizontal layout.
+
+    Args:
+        *parts: Widgets and layouts, from left to right. None is empty space that stretches.
+        gap: The distance between parts, in pixels.
+        margins: Left, top, right and bottom, in pixels.
+        grows: The one of `parts` that gets the remaining width; by default the empty spaces do.
+    """
     box = QBoxLayout(QBoxLayout.Direction.LeftToRight)
     return _filled(box, parts, gap, margins, grows)
 
 
 def vbox(*parts: Part, gap: int = 0, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
-    """Return a column, in which the part `grows` gets the room that is left."""
+    """Return a vertical layout.
+
+    Args:
+        *parts: Widgets and layouts, from top to bottom. None is empty space that stretches.
+        gap: The distance between parts, in pixels.
+        margins: Left, top, right and bottom, in pixels.
+        grows: The one of `parts` that gets the remaining height; by default the empty spaces do.
+    """
     box = QBoxLayout(QBoxLayout.Direction.TopToBottom)
     return _filled(box, parts, gap, margins, grows)
 

@@ -40,7 +40,7 @@ class ToolButton(QToolButton):
         self.show_parts(text, symbol)
 
     def show_parts(self, text: str, symbol: str = "") -> None:
-        """Set the text and the symbol before it."""
+        """Set the plain text, and the symbol before it: a name from `icons.SHAPES`, or "" for none."""
         style = Qt.ToolButtonStyle
         self.setText(text.replace("&", "&&"))
         beside = style.ToolButtonTextBesideIcon if text else style.ToolButtonIconOnly

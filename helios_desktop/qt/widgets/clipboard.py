@@ -5,7 +5,7 @@ from PySide6.QtWidgets import QToolTip
 
 
 def copy_to_clipboard(content: str | QImage) -> None:
-    """Copy a text or a picture, and say so."""
+    """Copy a text or a picture, and show "Copied" at the pointer."""
     if isinstance(content, str):
         QGuiApplication.clipboard().setText(content)
     else:
@@ -14,5 +14,5 @@ def copy_to_clipboard(content: str | QImage) -> None:
 
 
 def show_at_pointer(message: str) -> None:
-    """Show the result of copying for some seconds."""
+    """Show a message as a tool tip at the pointer."""
     QToolTip.showText(QCursor.pos(), message)

@@ -62,10 +62,15 @@ def bring_up(dialog: QDialog) -> None:
 
 
 def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
-    """Ask for a file to read. The caller must handle a missing file.
+    """Return a dialog, not yet shown, that asks for a file to read. The caller must handle a missing file.
 
     With `ExistingFile`, Qt's own dialog would report a missing file in a message box with its own event loop, and crash
     in it when the window closes.
+
+    Args:
+        parent: A widget of the window that the dialog belongs to.
+        title: The text of the title bar.
+        *filters: Qt name filters, such as `Recordings (*.helios)`.
     """
     dialog = QFileDialog(parent, title)
     dialog.setNameFilters(filters)
@@ -191,7 +196,14 @@ def make_form() -> QFormLayout:
 
 
 def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None = None) -> None:
-    """Add a row to `form`: its label, and `field`, which is in `layout` if it is not alone."""
+    """Add a labelled row to a form.
+
+    Args:
+        form: A layout from `make_form`.
+        text: The label.
+        field: The widget that the label names.
+        layout: A layout that already contains `field` and further widgets; None if `field` is alone.
+    """
     label = QLabel(text)
     label.setBuddy(field)
     label.setProperty("kind", "dim")

@@ -46,11 +46,11 @@ class Segments(QFrame):
 
     @property
     def value(self) -> str:
-        """The selected value."""
+        """The selected value; "" if none is selected."""
         return next((value for value, button in self.buttons.items() if button.isChecked()), "")
 
     def show_value(self, value: str) -> None:
-        """Select this value. An unknown value is added as another segment."""
+        """Select a value without emitting `chosen`. An unknown value is added as another segment."""
         if value not in self.buttons:
             self._add(value, value)
         self.buttons[value].setChecked(True)
@@ -120,7 +120,7 @@ class ColourButton(QToolButton):
         self.show_colour("")
 
     def show_colour(self, colour: str) -> None:
-        """Select this colour."""
+        """Select a colour, `#rrggbb` or "" for the default, and emit `changed`."""
         self.colour = colour
         name = next((name for name, known in _COLOURS.items() if known == colour.lower()), colour)
         self.setText(name)

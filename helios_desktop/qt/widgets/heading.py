@@ -15,7 +15,13 @@ _GAP: Final = 14
 
 
 class Headline(NamedTuple):
-    """A state in a few words, how long it has lasted, and a sentence with the consequence."""
+    """The texts of a `Heading`.
+
+    Attributes:
+        text: The state in a few words.
+        duration: How long the state has lasted, as text; "" to leave it out.
+        sentence: The consequence, for the second line.
+    """
 
     text: str
     duration: str
@@ -23,7 +29,7 @@ class Headline(NamedTuple):
 
 
 class Heading(QWidget):
-    """A long headline gets smaller letters, and moves its duration down."""
+    """Shows a `Headline` in two lines. If room is short, the font shrinks and the duration moves to the second line."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -39,7 +45,13 @@ class Heading(QWidget):
         self.setLayout(vbox(first, self.sentence, gap=4))
 
     def display(self, headline: Headline, symbol: str = "", symbol_colour: QColor | None = None) -> None:
-        """Show a headline after a symbol from `icons.SHAPES`, which by default has the colour of the text."""
+        """Show a headline.
+
+        Args:
+            headline: The texts.
+            symbol: A name from `icons.SHAPES`, shown before the headline; "" for none.
+            symbol_colour: None for the colour of the text.
+        """
         self._shown = headline, symbol, symbol_colour
         measures, (text, duration, sentence) = measures_for(self.window().width()), headline
         symbol_px = measures.headline * 0.86

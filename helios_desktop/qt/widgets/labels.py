@@ -14,7 +14,13 @@ from helios_desktop.qt.style.theme import ui_font
 
 
 def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> QLabel:
-    """Return a label for plain text. `kind` selects a rule of the style sheet: heading, dim, faint or problem."""
+    """Return a label for plain text.
+
+    Args:
+        text: The initial text, which is never interpreted as markup.
+        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+        font: None to inherit the font of the parent.
+    """
     label = QLabel(text)
     # Text from a server must never be interpreted as markup.
     label.setTextFormat(Qt.TextFormat.PlainText)
@@ -26,9 +32,12 @@ def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> 
 
 
 class ElidedLabel(QLabel):
-    """One line, set with `show_line`, which is cut with an ellipsis if there is no room.
+    """A label for one line, set with `show_line`, which is cut with an ellipsis if there is no room.
 
-    If it is cut, its tool tip is the whole line, unless it has its own.
+    A cut line is shown whole in the tool tip, unless the owner has set another tool tip.
+
+    Args:
+        kind: Selects a rule of the style sheet, as in `make_label`.
     """
 
     def __init__(self, kind: str) -> None:
@@ -75,7 +84,7 @@ class ElidedLabel(QLabel):
 
 
 class Text(ElidedLabel):
-    """A line that asks for its whole width, but can do with less."""
+    """An `ElidedLabel` that asks the layout for the full width of its text, but can shrink."""
 
     def __init__(self, kind: str = "", weight: QFont.Weight = QFont.Weight.Normal) -> None:
         super().__init__(kind)
@@ -93,12 +102,18 @@ class Text(ElidedLabel):
 
 
 class Symbol(QLabel):
-    """One of the symbols of `icons`."""
+    """A label that shows one of the symbols in `icons.SHAPES`."""
 
     _shown: tuple[str, str, int, float] | None = None
 
     def display(self, name: str, colour: QColor, px: float = ICON_PX) -> None:
-        """Show this symbol; "" hides it. The label must have a parent."""
+        """Show a symbol. The label must have a parent.
+
+        Args:
+            name: A name from `icons.SHAPES`; "" hides the label.
+            colour: The colour of the symbol.
+            px: Width and height, before scaling with the system's font.
+        """
         shown = name, colour.name(), scaled(px), self.devicePixelRatioF()
         if shown != self._shown:
             self._shown = shown
@@ -109,7 +124,7 @@ class Symbol(QLabel):
 
 
 class Badge(QLabel):
-    """A word such as PROD or DEMO."""
+    """A small framed label for a word such as PROD or DEMO."""
 
     def __init__(self) -> None:
         super().__init__(textFormat=Qt.TextFormat.PlainText, indent=0)
@@ -117,7 +132,13 @@ class Badge(QLabel):
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
 
     def show_text(self, text: str, fill: QColor | None, ink: QColor) -> None:
-        """Show this word, with an outline if it has no fill; "" hides it."""
+        """Show a word.
+
+        Args:
+            text: The word; "" hides the badge.
+            fill: The background; None for only an outline.
+            ink: The colour of the text, and of the outline if there is no fill.
+        """
         sheet = (
             f"Badge {{ color: {ink.name()}; background: {fill.name() if fill else 'transparent'}; "
             f"border: 1px solid {(fill or ink).name()}; border-radius: 3px; padding: 1px 5px; }}"
@@ -129,7 +150,7 @@ class Badge(QLabel):
 
 
 def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-    """Set the font if it changed."""
+    """Give `label` the font `ui_font(px, weight)`, unless it has that size and weight already."""
     if (label.font().pixelSize(), label.font().weight()) != (scaled(px), weight):
         label.setFont(ui_font(px, weight))
 

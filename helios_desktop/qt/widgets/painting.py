@@ -35,9 +35,19 @@ def draw_text(
     weight: QFont.Weight = QFont.Weight.Normal,
     width: float = _ANY_WIDTH,
 ) -> float:
-    """Write one line that begins at `at` and has its middle there, cut to `width`. Return where it ends.
+    """Draw one line of text.
 
-    Without a painter it only measures.
+    Args:
+        painter: None to measure only. Its font and pen are changed.
+        at: The left end of the line, at its vertical centre.
+        text: Plain text.
+        colour: The colour of the text.
+        px: The font size, as for `ui_font`.
+        weight: The font weight.
+        width: The maximum width in pixels. A longer text ends with an ellipsis.
+
+    Returns:
+        The x of the right end of the text.
     """
     font = ui_font(px, weight)
     metrics = QFontMetricsF(font)
@@ -51,22 +61,45 @@ def draw_text(
 
 @lru_cache(maxsize=1_024)
 def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> float:
-    """Return the width that `draw_text` needs."""
+    """Return the width of `text` in the font `ui_font(px, weight)`, in pixels."""
     return draw_text(None, QPointF(), text, QColor(), px, weight)
 
 
 def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight = QFont.Weight.Normal) -> int:
-    """Return the first of these font sizes in which a text fits into `width`; the last one if it fits in none."""
+    """Return the first font size in which a text fits; the last size if it fits in none.
+
+    Args:
+        text: One line of plain text.
+        width: The available width in pixels.
+        *sizes_px: At least one font size, the largest first.
+        weight: The font weight.
+    """
     return next((px for px in sizes_px if measure_text(text, px, weight) <= width), sizes_px[-1])
 
 
 def fit_name(names: ShortNames, name: str, px: int, width: float, weight: QFont.Weight = SEMIBOLD) -> str:
-    """Return the short name of a member, cut so that it fits into `width`."""
+    """Return the short name of a member, cut so that it fits into `width`.
+
+    Args:
+        names: The short names of the cluster's members.
+        name: The full name of the member.
+        px: The font size.
+        width: The available width in pixels.
+        weight: The font weight.
+    """
     return names.fit(name, lambda text: measure_text(text, px, weight) <= width)
 
 
 def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, px: int = BODY) -> float:
-    """Write one line that ends at `at`. Return where it begins."""
+    """Draw one right-aligned line of text, and return the x of its left end.
+
+    Args:
+        painter: Its font and pen are changed.
+        at: The right end of the line, at its vertical centre.
+        text: Plain text.
+        colour: The colour of the text.
+        px: The font size.
+    """
     width = draw_text(None, QPointF(), text, colour, px)
     draw_text(painter, QPointF(at.x() - width, at.y()), text, colour, px)
     return at.x() - width
@@ -96,7 +129,7 @@ def _draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill:
 
 
 def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
-    """Fill a rounded area."""
+    """Fill `area` with `colour`, with the corners rounded by `radius` pixels."""
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     painter.setPen(Qt.PenStyle.NoPen)
@@ -114,11 +147,16 @@ def draw_graph(
     top: float,
     pen: QPen,
 ) -> None:
-    """Draw a line through `samples`, which are times and values.
+    """Draw a line graph without axes.
 
-    breaks: times of samples that are not connected to the one before
-    span:   the times of the left and the right edge of `area`
-    top:    the value at its upper edge; the lower one is 0
+    Args:
+        painter: Its state is preserved.
+        area: The place of the graph.
+        samples: Pairs of time and value, oldest first. Samples outside `span` are skipped.
+        breaks: The times of the samples that are not connected to the previous sample.
+        span: The times at the left and the right edge, which must differ. Any unit will do, if all times share it.
+        top: The value at the upper edge. The lower edge is 0.
+        pen: The pen of the line.
     """
     since, until = span
     wide, high = area.width() / (until - since), area.height() / (top or 1)
@@ -147,7 +185,13 @@ def round_axis_top(value: float) -> float:
 
 
 def environment_colours(theme: Theme, word: str, colour: str = "") -> tuple[QColor, QColor]:
-    """Return background and text colour with enough contrast. `colour` is set by the user, `#rrggbb`, "" for none."""
+    """Return the background of an environment label, and a text colour with enough contrast.
+
+    Args:
+        theme: Selects the light or the dark variant of a default colour.
+        word: The environment, such as PROD. Its prefix selects the default colour.
+        colour: The user's background colour as `#rrggbb`; "" for the default.
+    """
     background = QColor(colour or _default_colour(theme, word))
     return background, text_colour_on(background)
 
@@ -168,7 +212,17 @@ def is_production(environment: str) -> bool:
 
 
 def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme) -> float:
-    """Draw the environment label of a cluster: filled for production, otherwise outlined. Return where it ends."""
+    """Draw the environment label of a cluster: filled for production, otherwise outlined.
+
+    Args:
+        painter: Its state is preserved.
+        at: The left end of the label, at its vertical centre.
+        word: The environment, such as PROD; "" draws nothing.
+        theme: Supplies the colours.
+
+    Returns:
+        The x of the right end of the label.
+    """
     if is_production(word):
         return _draw_label(painter, at, word, theme.text, theme.mark)
     return _draw_label(painter, at, word, theme.text_secondary)

@@ -18,7 +18,7 @@ _STEPS: Final = 1_000
 
 
 class ProgressDialog(ModalDialog):
-    """A bar and *Cancel*. Closing it cancels the job, too."""
+    """A progress bar and *Cancel* for one job, started with `run` or `follow`. Closing the dialog cancels the job."""
 
     def __init__(self, title: str, parent: QWidget) -> None:
         super().__init__(title, parent, _WIDTH)
@@ -42,9 +42,15 @@ class ProgressDialog(ModalDialog):
         super().reject()
 
     async def follow(self, work: Callable[[Callable[[int, int], None]], Coroutine[Any, Any, T]]) -> T | None:
-        """Return the result of `work`, None if the user cancels it, and delete the dialog.
+        """Run a coroutine that transfers bytes, and then delete the dialog.
 
-        It opens with the first bytes that `work` reports, so that it does not cover a question before that.
+        The dialog opens with the first report of progress, so that it does not cover an earlier question.
+
+        Args:
+            work: Is given a function to call with the bytes done and the total bytes.
+
+        Returns:
+            The result of `work`; None if the user cancels it.
         """
 
         def on_progress(done: int, _total: int) -> None:
@@ -66,7 +72,13 @@ class ProgressDialog(ModalDialog):
             self.deleteLater()
 
     async def run(self, work: Callable[[Progress, IsCancelled], T], should_stop: IsCancelled) -> T:
-        """Return the result of `work`, and delete the dialog."""
+        """Run `work` in a thread, return its result, and delete the dialog. The dialog only opens after `DELAY_MS`.
+
+        Args:
+            work: Is given a function to call with its progress from 0 to 1, and a function that returns whether to
+                stop.
+            should_stop: Returns whether to stop for another reason than *Cancel*.
+        """
         timer = QTimer(self, singleShot=True)
         timer.timeout.connect(self.open)
         timer.start(DELAY_MS)

@@ -40,7 +40,12 @@ Raises `WritingError` with a sentence.
 
 
 class WritingError(Exception):
-    """Nothing was written. The message is a sentence. `is_cancelled` if the user cancelled."""
+    """No file was written.
+
+    Args:
+        message: A sentence for the user.
+        is_cancelled: The user cancelled, so the message is not shown as an error.
+    """
 
     def __init__(self, message: str, *, is_cancelled: bool = False) -> None:
         super().__init__(message)
@@ -48,9 +53,20 @@ class WritingError(Exception):
 
 
 class WritingDialog(ModalDialog):
-    """A dialog that writes a file in `tasks`. Open it with `open()`; closing it cancels the writing.
+    """A dialog that writes a file in the background. Open it with `open()`; closing it cancels the writing.
 
-    Subclasses fill it with `lay_out`. `make_writer` returns the function that writes the file as selected.
+    Subclasses fill it with `lay_out`.
+
+    Args:
+        title: The text of the title bar.
+        path: The suggested file.
+        make_writer: Called when the writing starts. Returns the function that writes the file with the chosen options.
+        tasks: Runs the writing.
+        parent: A widget of the window that the dialog belongs to.
+
+    Attributes:
+        path: The text field with the file name.
+        write: The *Save* button.
     """
 
     written = Signal(str, object)
@@ -118,10 +134,13 @@ class WritingDialog(ModalDialog):
     def lay_out(
         self, form: QFormLayout, *parts: QWidget | QLayout, choices: Iterable[QWidget], left: Iterable[QWidget] = ()
     ) -> None:
-        """Add a row for the file to `form`, and put the parts and the buttons below it.
+        """Fill the dialog, and connect its buttons. Call it once.
 
-        choices: the widgets that are disabled while it writes
-        left:    more widgets for the left of the footer
+        Args:
+            form: The options of the subclass. A row for the file name is added.
+            *parts: Placed below the form.
+            choices: The widgets that are disabled while the file is written.
+            left: Further widgets for the left of the footer.
         """
         self._choices = (*choices, self.path, self._browse, self.write)
         self.path.setAccessibleName("File")
@@ -224,13 +243,19 @@ def row_of(*widgets: QWidget) -> QLayout:
 
 
 def default_folder(last_folder: str) -> Path:
-    """Return that folder if it exists, otherwise the user's documents or home."""
+    """Return `last_folder` if it exists, otherwise the user's documents folder or home."""
     documents = QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation)
     return next((Path(known) for known in (last_folder, documents) if QFileInfo(known).isDir()), Path.home())
 
 
 def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> Path:
-    """Return an unused path in that folder or the user's documents, named after the cluster and the shown time."""
+    """Return an unused path to suggest for a new file, such as `prod-2025-12-29-0310.csv`.
+
+    Args:
+        source: Supplies the name of the cluster and the time, which is written as local time.
+        suffix: The file extension, with its dot.
+        last_folder: The preferred folder. If it is "" or missing, `default_folder` chooses another.
+    """
     folder = default_folder(last_folder)
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
     at = moment(source.now_ns(), TimeStyle.LOCAL)

@@ -68,7 +68,13 @@ _GRAPH_PX: Final = 62
 class ClusterSummary(NamedTuple):
     """The contents of a cluster's card.
 
-    commits: entries per second; None if that is unknown
+    Attributes:
+        name: The name of the cluster.
+        environment: A label such as PROD; "" for none.
+        level: The health, which colours the card.
+        headline: The health in words.
+        nodes: One entry per member, in the order of their names.
+        commits: Committed entries per second; None if unknown.
     """
 
     name: str
@@ -308,7 +314,13 @@ def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
 
 
 def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext) -> ClusterSummary:
-    """Return the current contents of a cluster's card."""
+    """Return the current contents of a cluster's card.
+
+    Args:
+        opened: The cluster, which need not be connected.
+        problems: Is updated. Pass the same tracker in each call for this cluster.
+        view: Supplies only the time format.
+    """
     source = opened.monitor
     if source is None:
         headline = Headline("Not connected", "", opened.message or "Connecting…")

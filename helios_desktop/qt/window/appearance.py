@@ -16,7 +16,18 @@ _TIME_STYLE_NAMES = {TimeStyle.UTC: "UTC", TimeStyle.LOCAL: "Local time", TimeSt
 
 
 class Appearance(QObject):
-    """Applies theme and time format. `fixed` overrides the setting until the user chooses a theme."""
+    """Keeps the theme and the time format in step with the user's settings.
+
+    Args:
+        app: Receives the palette, and reports the system's colour scheme.
+        settings: Stores both choices.
+        fixed: Overrides the setting until the user chooses a theme; None for no override.
+
+    Attributes:
+        choice: The theme in the settings, which can be "system".
+        theme: The theme in use.
+        times: The time format in use.
+    """
 
     theme_changed = Signal(object)
     """Emitted with the `Theme` to use. It can be the same, if only `choice` changed."""

@@ -42,9 +42,10 @@ _CONFIRMATION_MS: Final = 20_000
 
 
 class Banner(QFrame):
-    """Hidden if there is no problem, or if the header already shows it.
+    """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
-    The text does not change from one connection attempt to the next.
+    It is hidden if there is nothing to report, or if the header already shows the problem. The text does not change
+    from one connection attempt to the next.
     """
 
     reconnect_requested = Signal()
@@ -102,7 +103,7 @@ class Banner(QFrame):
         return "" if self.isHidden() else " ".join(filter(None, self._shown))
 
     def show_error(self, message: str) -> None:
-        """Show a failure of the program until it is dismissed."""
+        """Show a failure of the program until it is dismissed or the source changes; "" removes the message."""
         self._notice, self._confirmation = message, None
         self.refresh()
 
@@ -112,7 +113,7 @@ class Banner(QFrame):
             self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
-        """Name the open clusters that are not shown, and are not monitored until the user signs in."""
+        """Warn about clusters in the background that are not monitored until the user signs in. Pass all open ones."""
         signed_out = [
             other for other in clusters if other is not self._view.navigator.cluster and _is_signed_out(other)
         ]
@@ -125,7 +126,12 @@ class Banner(QFrame):
         self._problems = ProblemTracker()
 
     def confirm(self, message: str, path: Path | None = None) -> None:
-        """Show for a while what the user has done. `path` is a file that was saved."""
+        """Show a success message for 20 seconds.
+
+        Args:
+            message: A sentence about what the user has done.
+            path: The saved file, if any. The banner offers to open it, unless it is a recording.
+        """
         self._confirmation = message, path
         self._confirmation_timer.start()
         self.refresh()

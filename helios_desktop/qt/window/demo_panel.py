@@ -33,9 +33,15 @@ Command = Mapping[str, object]
 
 
 class NodeFault(NamedTuple):
-    """A fault of one node. `begin` and `end` are commands without the node, which belongs under `key`.
+    """A fault that can be injected into one node of the demo.
 
-    end: None if only healing the whole network ends it
+    Attributes:
+        id: The key in `DemoPanel.buttons`.
+        name: The text of the button.
+        tip: The tool tip of the button.
+        begin: The command that begins the fault, without the node.
+        end: The command that ends the fault, without the node; None if only healing the whole network ends it.
+        key: The command's key for the node: "node", or "nodes" if it takes a list.
     """
 
     id: str

@@ -58,18 +58,19 @@ _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 
 
 class Header(QFrame):
-    """Filled with the colour of the health. Its height does not depend on the health."""
+    """The top bar and the headline, filled with the colour of the health. The height does not depend on the health.
+
+    Args:
+        view: Supplies the cluster and the shown time.
+        is_explained: Returns whether the page that *Why?* opens is already shown.
+        is_zoomed: Returns whether the graphs show a time range that does not follow the present.
+    """
 
     why_requested = Signal()
     reconnect_requested = Signal()
     sign_in_requested = Signal()
 
     def __init__(self, view: ViewContext, is_explained: Callable[[], bool], is_zoomed: Callable[[], bool]) -> None:
-        """Create the header.
-
-        is_explained: returns whether the page that *Why?* opens is already shown
-        is_zoomed:    returns whether the graphs show a time range that does not follow the present
-        """
         super().__init__()
         self._is_explained, self._is_zoomed = is_explained, is_zoomed
         self._view = view
@@ -112,7 +113,12 @@ class Header(QFrame):
         view.incident_changed.connect(self._on_incident_changed)
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
-        """Put the buttons of the demo at the right end of the band. They keep their place, whatever they say."""
+        """Add two buttons at the right of the headline, which are shown only for the demo.
+
+        Args:
+            other: The left button.
+            main: The right button. Its width is fixed, so that a new text moves neither button.
+        """
         self._demo_buttons = other, main
         for button in self._demo_buttons:
             self._lower.addWidget(button)
@@ -361,7 +367,14 @@ class Header(QFrame):
 
 
 def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
-    """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
+    """Return the headline of a cluster, with short names.
+
+    Args:
+        state: The state of the cluster.
+        health: The assessment of `state` at `now_ns`.
+        problem: The worst connection problem, if any. The sentence names it if the health is unknown.
+        now_ns: The time up to which the duration is counted.
+    """
     text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:
         sentence = f"{problem.summary} {health.writes_text}"

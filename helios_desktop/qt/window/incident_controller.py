@@ -14,7 +14,11 @@ from helios_desktop.qt.window.panels import Panels
 
 
 class IncidentController:
-    """Without an opened incident, *Why?* follows the headline. Call `refresh` if the state may have changed."""
+    """Shows the opened incident in the side panel and on the graphs.
+
+    Without an opened incident, *Why?* explains the incident of the headline. Call `refresh` if the state may have
+    changed.
+    """
 
     def __init__(self, view: ViewContext, panels: Panels) -> None:
         self._view, self._panels = view, panels

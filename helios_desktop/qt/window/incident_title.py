@@ -9,7 +9,7 @@ from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 
 class IncidentTitle(Heading):
-    """Hidden unless the view shows a past incident."""
+    """The heading with the title, duration and period of a past incident. It is hidden in any other view."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()

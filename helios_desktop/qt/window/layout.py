@@ -42,27 +42,36 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
 
 
 class Heights(NamedTuple):
-    """How many graphs are shown, and the height of each in pixels."""
+    """The result of sharing the height among graphs.
+
+    Attributes:
+        graphs: The number of graphs that are shown.
+        graph: The average height of a plot in pixels; 0 if no graph fits.
+    """
 
     graphs: int
     graph: int
 
 
 def graphs_px(graphs: int, graph: int) -> int:
-    """Return the height that graphs take below the lanes, with their time axis."""
+    """Return the height that `graphs` plots of `graph` pixels each need, with their titles and the time axis."""
     return AXIS + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
 def fit_graphs(room: int, wanted: int) -> Heights:
-    """Fill the height below the lanes with as many of the wanted graphs as fit."""
+    """Return how many of `wanted` graphs fit into `room` pixels below the lanes, and the height that fills the room."""
     graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, MIN_GRAPH_PX) <= room), 0)
     return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
 def share_height(room: int, graphs: int, measures: Measures, *, is_incident: bool = False) -> Heights:
-    """Share the height below the lanes until the user does. Graphs are left out so that the timeline keeps some rows.
+    """Return the default share of the graphs. Graphs are left out so that the timeline keeps some rows.
 
-    is_incident: the graphs explain an incident, and get all but `INCIDENT_ROWS`
+    Args:
+        room: The height below the lanes for graphs and timeline together, in pixels.
+        graphs: The number of wanted graphs.
+        measures: Supplies the height of a timeline row.
+        is_incident: The graphs explain an incident, and leave the timeline only `INCIDENT_ROWS`.
     """
     room -= measures.row + 6  # the chips
     graphs = fit_graphs(room - MIN_ROWS * measures.row, graphs).graphs

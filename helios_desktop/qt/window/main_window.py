@@ -65,8 +65,13 @@ def window_settings() -> QSettings:
 class MainWindow(QMainWindow):
     """A window for one cluster at a time, live or replayed. Create it on the loop of `loop.run`, after `load_fonts`.
 
-    Closing hides it, and lets `wait_closed` return; then call `shut_down`. `theme` overrides the settings until the
-    user chooses one.
+    Closing hides the window, and lets `wait_closed` return; then call `shut_down`.
+
+    Args:
+        host: Opens clusters and recordings, and has the user's settings.
+        app: Receives the colours of the theme.
+        settings: Stores geometry and layout; see `window_settings`.
+        theme: Overrides the setting until the user chooses a theme; None for no override.
     """
 
     incidents_seen = Signal(object)
@@ -154,7 +159,7 @@ class MainWindow(QMainWindow):
         self.panels.banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Show the number of open alerts in the title, and that of new incidents above the timeline and in the menu."""
+        """Count the alerts of all clusters: open alerts in the title, new alerts above the timeline and in the menu."""
         self._alerts = alerts
         self._count_alerts()
         self.pacer.request_refresh()

@@ -48,7 +48,18 @@ def _splitter() -> QSplitter:
 
 
 class Panels(QWidget):
-    """The window places `header` above this page, and `banner` below it. `selected` is the selected event."""
+    """The page that shows one cluster: node cards, graphs, timeline and side panel.
+
+    Args:
+        view: Supplies the cluster and the shown time.
+        settings: Stores the positions of the splitters, and the choice of graphs.
+        tasks: Runs the background work of the panels.
+
+    Attributes:
+        header: The window places it above this page.
+        banner: The window places it below this page.
+        selected: The number of the selected event, if any.
+    """
 
     why_requested = Signal()
     """The user asked why the cluster is as it is, or for the panel of the past incident."""
@@ -117,14 +128,14 @@ class Panels(QWidget):
         self.header.refresh()
 
     def choose(self, number: int) -> None:
-        """Select this event everywhere."""
+        """Select the event with this number in the timeline and in the event details."""
         if number != self.selected:
             self.selected = number
             self.inspector.show_event(number)
         self.timeline.select(number)
 
     def seek(self, number: int) -> None:
-        """Select this event everywhere, and go to its time in a replay."""
+        """Select an event as `choose` does, and move a replay to its time unless a past incident is shown."""
         self.choose(number)
         if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
             self._view.navigator.seek_event(number)

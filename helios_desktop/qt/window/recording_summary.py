@@ -19,7 +19,12 @@ _HINT: Final = "The cards show the end; click a graph for another time."
 
 
 class Peak(NamedTuple):
-    """The highest latency, as a phrase, and whether it stands out."""
+    """The highest latency in a recording.
+
+    Attributes:
+        text: A phrase such as `Latency peaked at 80 ms`; "" without data.
+        is_spike: The peak is at least ten times the usual value.
+    """
 
     text: str = ""
     is_spike: bool = False
@@ -40,10 +45,10 @@ def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak
     """Return the worst that happened as the headline, and the rest as its sentence.
 
     Args:
-        counts: What the chips count in the whole timeline.
-        incidents: All of the recording.
-        peak: That of the latency.
-        length_ns: From the beginning of the recording to its end.
+        counts: The number of rows per kind in the whole timeline, as on the chips.
+        incidents: All incidents of the recording.
+        peak: The peak of the latency graph.
+        length_ns: The duration of the recording.
     """
     nouns = {
         RowKind.FAULTS: "fault",

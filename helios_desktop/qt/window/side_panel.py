@@ -24,9 +24,15 @@ _SETTING: Final = "inspector/width"
 
 
 class SidePanel(QFrame):
-    """Hidden until a page is opened. `add` the pages first. `splitter` holds `beside` and the panel.
+    """The panel at the right, with one page at a time. `add` the pages first; it is hidden until a page is opened.
 
-    beside: hidden while the panel is open in a window that is too narrow for both
+    Args:
+        view: Says whether a past incident is shown, which changes what Escape does.
+        settings: Stores the width that the user selected.
+        beside: The content at the left. It is hidden while the panel is open in a window too narrow for both.
+
+    Attributes:
+        splitter: Holds `beside` and the panel. Put this widget into the layout.
     """
 
     closed = Signal(str)
@@ -46,7 +52,7 @@ class SidePanel(QFrame):
         self.hide()
 
     def add(self, key: str, page: Page) -> None:
-        """Add a page."""
+        """Add a page under the key that `open`, `is_open` and `toggle` take."""
         self._pages[key] = page
         self._stack.addWidget(page)
 
@@ -87,7 +93,7 @@ class SidePanel(QFrame):
             self.title.setFont(ui_font(measures_for(self.window().width()).title, weight))
 
     def fit_to_window(self, width: int) -> None:
-        """Apply the width that the user selected, as far as there is room."""
+        """Give the panel the width that the user selected, as far as a window of `width` pixels has room."""
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
         self.setMaximumWidth(width if most < MIN_PX else most)

@@ -28,10 +28,15 @@ from helios_desktop.qt.window.start_page import StartPage
 
 
 class StartController:
-    """Owns `page`. Call `close` when the window is closed.
+    """Owns the start page, `page`, and carries out the choices on it. Call `close` when the window is closed.
 
-    show_error:    shows an error
-    list_saved_clusters: called after the saved clusters have changed
+    Args:
+        host: Has the saved clusters, and opens the example.
+        view: The files that it shows are added to the recent recordings.
+        settings: Stores the recent recordings.
+        tasks: Runs the work on files and on the keyring.
+        show_error: Shows an error message to the user.
+        list_saved_clusters: Called after the saved clusters or the view's source have changed.
     """
 
     def __init__(
@@ -83,11 +88,11 @@ class StartController:
         return () if member_source() is None else (action,)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
-        """List the saved clusters, or why they cannot be read."""
+        """List the saved clusters. `problem` says why they cannot be read; "" if they can."""
         self.page.show_saved_clusters(saved_clusters, problem)
 
     def refresh(self) -> None:
-        """Say what the page waits for."""
+        """Show on the page whether the demo is still simulating its past."""
         self.page.show_demo_starting(
             "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
         )

@@ -36,9 +36,15 @@ from helios_desktop.qt.widgets.painting import (
 
 
 class StartPage(QWidget):
-    """Call `set_busy` while a choice is being carried out, so that it cannot be made twice.
+    """The page that offers the demo, a new connection, the saved clusters and the recent recordings.
 
-    journals: the folder with the histories of the clusters
+    Call `set_busy` while a choice is being carried out, so that it cannot be made twice.
+
+    Args:
+        view: Supplies the theme, and the cluster or file behind the page.
+        settings: Has the recent recordings.
+        tasks: Runs the reading of the files' summaries.
+        journals: The folder with the histories of the clusters.
     """
 
     demo_requested = Signal()
@@ -115,7 +121,12 @@ class StartPage(QWidget):
         return "Watch a Helios cluster", sentence
 
     def show_demo_starting(self, sign: Literal["requested", "simulating"], *, is_true: bool) -> None:
-        """Offer no choices while the command line has requested the demo, or while its past is being simulated."""
+        """Show "Starting the demo…" instead of the choices, for as long as either of two conditions holds.
+
+        Args:
+            sign: The condition: the command line has "requested" the demo, or the demo is "simulating" its past.
+            is_true: Whether that condition holds now.
+        """
         if is_true != (sign in self._demo_signs):
             self._demo_signs ^= {sign}
             self._arrange()
@@ -291,10 +302,14 @@ class StartPage(QWidget):
 
 
 class StartChoice(RowButton):
-    """A way to begin. The whole area can be clicked, not only the button.
+    """A card on the start page, such as *Try the demo*. The whole area can be clicked, not only the button.
 
-    name: its symbol, its title, and the text of its button
-    about, short: its description in the large form, which has the button, and in the small one
+    Args:
+        view: Supplies the theme.
+        name: The symbol from `icons.SHAPES`, the title, and the text of the button.
+        about: The description in the large form, which has the button.
+        short: The description in the small form.
+        is_primary: Highlight the button.
     """
 
     def __init__(

@@ -52,7 +52,7 @@ class TopicSwitch(Switch):
         self.setCursor(Qt.CursorShape.PointingHandCursor)
 
     def show_traffic(self, traffic: str) -> None:
-        """Write this at the right end."""
+        """Show a text such as `12 per minute` or `off` at the right end of the row."""
         if traffic != self.traffic:
             self.traffic = traffic
             self.setAccessibleDescription(f"{self._subscription.contents}: {traffic}")
@@ -232,7 +232,10 @@ class SubscriptionsButton(ToolButton):
 
 
 def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
-    """Return how many messages of a topic arrive from all gateways, or when its data last arrived."""
+    """Return the rate of a periodic topic over all gateways, such as `12 per minute`.
+
+    Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
+    """
     observers = active_observers(state)
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)
     if rate_hz and types_of(topic) & PERIODIC_TYPES:

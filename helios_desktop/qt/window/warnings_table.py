@@ -14,7 +14,7 @@ from helios_desktop.qt.widgets.labels import make_label, plain_tip
 
 
 class WarningsTable(QWidget):
-    """Follows the source of the view."""
+    """Lists the warnings in the shown logs that no incident explains. It is hidden if there are none."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()

@@ -17,7 +17,13 @@ from helios_desktop.qt.wording.connection_text import (
 
 
 def graph_absence(graph: GraphDefinition, state: ClusterState, now_ns: int) -> str:
-    """Return why a graph has no data."""
+    """Return the sentence to show in an empty graph: why it has no data, and what to do.
+
+    Args:
+        graph: Supplies its topic, and its own reason in case the connections work.
+        state: Supplies the connections and their subscriptions.
+        now_ns: The shown time, at which the connections are judged.
+    """
     observers, topic = active_observers(state), graph.topic or Topic.STATUS
     if not observers:
         return "No data: not connected. Try the demo or connect to a cluster."

@@ -32,11 +32,14 @@ _UPTIME_VALID_NS: Final = 35 * NS
 
 
 class CardValue(NamedTuple):
-    """A value below its label.
+    """One value on the card of a node.
 
-    is_old: it is the last one that was reported, and may not be true any more
-    is_off: its subscription is turned off
-    brief:  the value as a phrase, if it can stand for the whole card
+    Attributes:
+        label: The name above the value, such as `Term`.
+        text: The formatted value.
+        is_old: The value is the last one that was reported, and may not be true any more.
+        is_off: The subscription for the value is turned off.
+        brief: The value as a phrase that can stand for the whole card, such as `lag 3`; otherwise "".
     """
 
     label: str
@@ -49,11 +52,17 @@ class CardValue(NamedTuple):
 class Card(NamedTuple):
     """The contents of a node's card.
 
-    state:       its role, or what is wrong with it
-    note:        beside the state: since when it leads, or how old its values are
-    cause_parts: the cause of its trouble, or why it has no `values`, and then details; otherwise empty
-    has_problem: it takes part in the cluster, but needs attention
-    is_past:     all reports are stale, and the role is the last one reported
+    Attributes:
+        node: The full node ID.
+        symbol: A name from `icons.SHAPES`.
+        state: The node's role in words, or how the node was lost.
+        note: Shown beside the state: since when the node leads, or how old its values are; otherwise "".
+        values: The values, from left to right.
+        cause_parts: The cause of the node's problem, or why it has no `values`, and then details; otherwise empty.
+        is_lost: The node does not take part in the cluster.
+        is_past: All reports are stale, and `role` is the last one reported.
+        role: The node's role; unknown if it is lost.
+        has_problem: The node takes part in the cluster, but needs attention.
     """
 
     node: str
@@ -86,7 +95,14 @@ class Card(NamedTuple):
 
 
 def cards_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Card]:
-    """Return a card per member, in the order of their names."""
+    """Return a card per member, in the order of their names.
+
+    Args:
+        state: The state of the cluster.
+        health: The assessment of `state` at `now_ns`.
+        now_ns: The time up to which ages are counted.
+        times: The time format.
+    """
     members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
     cards = [_with_finding(_card(member, state, health, now_ns, times), member, health) for member in members]
     names = short_names(state.members)
@@ -176,7 +192,14 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
 
 
 def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> CardValue:
-    """Return the uptime, which counts on from the last report unless that is old. A stopped node has none."""
+    """Return the uptime of a node, which counts on from the last report unless that is old.
+
+    Args:
+        node: The node. Its uptime is shown as unknown if it is stopped.
+        state: Supplies the last report of the node's gateway.
+        now_ns: The time to count up to.
+        is_old: The node's reports are known to be stale.
+    """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
     if reported is None or node.uptime_ns is None or member.is_stopped or is_reported_stopped(observer):

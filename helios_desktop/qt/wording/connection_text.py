@@ -51,7 +51,15 @@ _NEED_SIGN_IN: Final = frozenset(
 
 
 class ConnectionText(Struct, frozen=True, gc=False):
-    """The state of all connections, described by the worst of them."""
+    """The state of all connections, described by the worst of them.
+
+    Attributes:
+        level: The severity of the worst connection's state.
+        text: That state in words, such as `Live`.
+        worst: The worst connection; None if there are no connections.
+        live: The number of connections that are live without a problem.
+        total: The number of `active_observers`.
+    """
 
     level: Health
     text: str
@@ -169,7 +177,7 @@ def is_connecting(observer: ObserverState) -> bool:
 
 
 def connection_rank(observer: ObserverState, now_ns: int) -> int:
-    """Return how bad the state of a connection is, for comparisons: 0 is live."""
+    """Return how bad the state of a connection is, for comparisons: from 0 (live) to 6 (such as rejected)."""
     match observer.connection.phase:
         case Phase.REJECTED:
             return 6
@@ -265,7 +273,12 @@ def recording_text(source: ClusterSource) -> str:
 
 
 def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
-    """Return what happened to a journal that could not be continued."""
+    """Return the message about a journal that could not be continued.
+
+    Args:
+        aside: The path to which the journal was moved.
+        had_earlier_format: True if the journal's format is too old, False if the journal is damaged.
+    """
     if had_earlier_format:
         return (
             "The recording of this cluster has an earlier format, which this version cannot read. "
@@ -278,7 +291,15 @@ def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
 
 
 class ConnectionProblem(Struct, frozen=True, gc=False):
-    """`observer` has a problem because of `cause`. `is_shared` if all connections have it."""
+    """A problem of one connection, for the banner and the headline.
+
+    Attributes:
+        observer: The affected connection.
+        cause: What went wrong.
+        detail: The text of the error; "" for none.
+        is_shared: All connections have a problem with this cause.
+        diagnosis: A more specific reason, if one is known.
+    """
 
     observer: ObserverState
     cause: Cause

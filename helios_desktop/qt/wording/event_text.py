@@ -40,7 +40,12 @@ def lasting_colour(symbol: str, theme: Theme) -> QColor:
 
 
 def origin_text(event: Event, server: str) -> str:
-    """Return how the event became known; "" if a server reported it, and nothing else confirms it."""
+    """Return a sentence about how an event was inferred or confirmed; "" if it was only reported, or is from logs.
+
+    Args:
+        event: The event with its evidence.
+        server: The noun for a server of this source, such as "gateway" or "member".
+    """
     if not event.evidence or any(observation.kind is Kind.LOG for observation in event.evidence):
         return ""
     if event.is_derived:

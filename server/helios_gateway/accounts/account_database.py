@@ -63,7 +63,13 @@ class AccountFileError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class StoredAccount:
-    """An account as it is stored."""
+    """An account as it is stored.
+
+    Attributes:
+        account: The name, the role and the revision.
+        hash: The password's hash, from `Passwords.hash`.
+        is_disabled: Whether logins are refused.
+    """
 
     account: Account
     hash: str = field(repr=False)
@@ -108,7 +114,7 @@ class AccountDatabase:
         self._version_seen: int | None = None
 
     def exists(self) -> bool:
-        """Return whether there may be a file."""
+        """Return False if the file is missing. An inaccessible path counts as existing."""
         return may_exist(self.path)
 
     def list_accounts(self) -> list[StoredAccount]:
@@ -117,13 +123,16 @@ class AccountDatabase:
             return [_stored_account(row) for row in connection.execute(f"{_SELECT} ORDER BY username")]
 
     def find(self, username: str) -> StoredAccount | None:
-        """Return one account, or None."""
+        """Return the account, even if it is disabled; None if there is no such user."""
         with self._locked_connection() as connection:
             row = connection.execute(f"{_SELECT} WHERE username = ?", (username,)).fetchone()
         return None if row is None else _stored_account(row)
 
     def read_if_changed(self) -> list[StoredAccount] | None:
-        """Return all accounts if another process has changed the file since the last call, otherwise None."""
+        """Return all accounts if another process has changed the file since the last call, otherwise None.
+
+        The first call after the file was opened always returns the accounts.
+        """
         with self._locked_connection() as connection:
             (version,) = connection.execute("PRAGMA data_version").fetchone()
             if version == self._version_seen:
@@ -133,7 +142,16 @@ class AccountDatabase:
             return accounts
 
     def add(self, username: str, password_hash: str, role: AccountRole) -> None:
-        """Add an account. The first one creates the file."""
+        """Add an account. The first account creates the file.
+
+        Args:
+            username: A name that has passed `check_username`.
+            password_hash: The result of `Passwords.hash`.
+            role: What the user is allowed to do.
+
+        Raises:
+            AccountFileError: The name is taken, or the file cannot be written.
+        """
         self._create()
         with self._locked_connection() as connection:
             try:
@@ -144,19 +162,37 @@ class AccountDatabase:
                 raise AccountFileError(f"{self.path} already has an account {username}") from None
 
     def set_hash(self, username: str, password_hash: str) -> None:
-        """Change the password."""
+        """Change the password to a result of `Passwords.hash`. Running gateways end the user's sessions.
+
+        Raises:
+            AccountFileError: There is no such account, or the file cannot be written.
+        """
         self._change("hash = ?", username, password_hash)
 
     def set_role(self, username: str, role: AccountRole) -> None:
-        """Change the role."""
+        """Change the role. Running gateways end the user's sessions.
+
+        Raises:
+            AccountFileError: There is no such account, or the file cannot be written.
+        """
         self._change("role = ?", username, role.value)
 
     def set_disabled(self, username: str, *, is_disabled: bool) -> None:
-        """Disable or enable the account."""
+        """Disable or enable the account. In both cases, running gateways end the user's sessions.
+
+        Raises:
+            AccountFileError: There is no such account, or the file cannot be written.
+        """
         self._change("is_disabled = ?", username, int(is_disabled))
 
     def replace_hash(self, username: str, old: str, new: str) -> None:
-        """Replace the hash by another one of the same password, unless the password was changed in the meantime."""
+        """Store a new hash of the same password, without ending the user's sessions.
+
+        Args:
+            username: The account to update.
+            old: The hash that the password was checked against. If it was changed meanwhile, nothing happens.
+            new: The hash with the current parameters.
+        """
         with self._locked_connection() as connection:
             connection.execute("UPDATE account SET hash = ? WHERE username = ? AND hash = ?", (new, username, old))
 
@@ -312,7 +348,12 @@ def _enable_wal(connection: sqlite3.Connection) -> None:
 
 
 class AccountFile:
-    """Accounts in a file that `helios-gateway user` changes; `reload` loads the changes. Call `close` at the end."""
+    """Accounts in a file that `helios-gateway user` changes; `reload` loads the changes. Call `close` at the end.
+
+    Args:
+        path: The SQLite file. The constructor does not open it: call `load`.
+        passwords: Hashes and verifies the passwords; None for the default parameters.
+    """
 
     def __init__(self, path: Path, passwords: Passwords | None = None) -> None:
         self.path = path
@@ -337,7 +378,11 @@ class AccountFile:
         self._update(self._database.read_if_changed())
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password in a thread. At most two are checked at the same time."""
+        """Check a password in a thread. At most two are checked at the same time.
+
+        Returns:
+            The account if the password is correct and the account enabled, otherwise the reason for the failure.
+        """
         if is_too_long(password):
             return LoginFailure.WRONG
         try:
@@ -353,7 +398,7 @@ class AccountFile:
         return result
 
     def find(self, username: str) -> Account | None:
-        """Return the account as of the last `reload`, or None."""
+        """Return the account as of the last `reload`; None if it is unknown or disabled."""
         return self._enabled.get(username)
 
     async def reload(self) -> None:
@@ -417,7 +462,12 @@ class AccountFile:
 
 
 class DemoOrStoredAccounts:
-    """The demo accounts, if they are allowed, until the account file exists; from then on the accounts in the file."""
+    """Implements `Accounts` with the demo accounts until the account file exists, and then with the file for good.
+
+    Args:
+        file: The stored accounts. The caller closes the file.
+        is_demo_allowed: False never uses the demo accounts, whose passwords are public.
+    """
 
     def __init__(self, file: AccountFile, *, is_demo_allowed: bool = True) -> None:
         self._file = file
@@ -429,11 +479,11 @@ class DemoOrStoredAccounts:
         return self._is_demo
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password."""
+        """Check a password, and return the account or the reason for the failure."""
         return await (DEMO_ACCOUNTS if self.is_demo() else self._file).verify(username, password)
 
     def find(self, username: str) -> Account | None:
-        """Return the account, or None."""
+        """Return the account as of the last `reload`; None if it is unknown or disabled."""
         return (DEMO_ACCOUNTS if self._is_demo else self._file).find(username)
 
     async def reload(self) -> None:

@@ -19,7 +19,10 @@ MAX_USERNAME_LENGTH: Final = 64
 
 
 def check_username(username: str) -> None:
-    """Raise `ValueError` if a username is invalid."""
+    """Raise `ValueError` if a username is invalid.
+
+    A valid name has 1 to 64 printable characters in Unicode NFC, contains no spaces, and does not begin with "-".
+    """
     if not 1 <= len(username) <= MAX_USERNAME_LENGTH:
         raise ValueError(f"a username must have 1 to {MAX_USERNAME_LENGTH} characters, not {len(username)}")
     if not all(character.isprintable() and not character.isspace() for character in username):
@@ -31,7 +34,7 @@ def check_username(username: str) -> None:
 
 
 def is_valid_password(password: str) -> bool:
-    """Return whether a new password has a length that is allowed."""
+    """Return whether a new password has an allowed length: 8 to 1024 bytes in UTF-8."""
     return MIN_PASSWORD_BYTES <= len(_bytes(password)) <= MAX_PASSWORD_BYTES
 
 
@@ -50,7 +53,13 @@ class Passwords:
         return self._hasher.hash(_bytes(password))
 
     def is_correct(self, password: str, hashed: str | None) -> bool:
-        """Return whether the password belongs to this hash. None takes the same time, and returns False."""
+        """Return whether the password matches the hash.
+
+        Args:
+            password: The password in plain text.
+            hashed: A result of `hash`, or None for an unknown user. None returns False, but takes the same time, so
+                that the delay does not reveal which users exist.
+        """
         if is_too_long(password):
             return False
         try:
@@ -95,7 +104,14 @@ class AccountRole(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """An account. `revision` is incremented when the password or the role changes, or the account is disabled."""
+    """An account, without its password.
+
+    Attributes:
+        username: The login name.
+        role: What the user is allowed to do.
+        revision: Incremented when the password or the role changes, or the account is disabled or enabled. Sessions of
+            an older revision are revoked.
+    """
 
     username: str
     role: AccountRole
@@ -116,7 +132,7 @@ class Accounts(Protocol):
     """The interface between the gateway and its accounts."""
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password. It takes the same time if the user does not exist."""
+        """Check a password, and return the account or the reason for the failure. An unknown user takes as long."""
 
     def find(self, username: str) -> Account | None:
         """Return the account as of the last `reload`, or None if it is deleted or disabled. Never blocks."""
@@ -132,7 +148,11 @@ class Accounts(Protocol):
 
 
 class FixedAccounts:
-    """Accounts in memory that never change, each with its password."""
+    """Implements `Accounts` with accounts in memory that never change.
+
+    Args:
+        passwords: The plain-text password of each account.
+    """
 
     def __init__(self, passwords: Mapping[Account, str]) -> None:
         self._key = secrets.token_bytes(32)
@@ -141,7 +161,7 @@ class FixedAccounts:
         self._no_digest = secrets.token_bytes(64)
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password."""
+        """Return the account if the password is correct, otherwise `LoginFailure.WRONG`."""
         is_correct = hmac.compare_digest(self._digest(password), self._digests.get(username, self._no_digest))
         return self._accounts[username] if is_correct else LoginFailure.WRONG
 

@@ -39,7 +39,13 @@ RevocationListener = Callable[[Collection[str]], None]
 
 @dataclass(frozen=True, slots=True)
 class SigningKey:
-    """A key for HS256. `kid` identifies it in the header of a token (RFC 7515 §4.1.4)."""
+    """A key for HS256.
+
+    Attributes:
+        kid: Identifies the key in the header of a token (RFC 7515 §4.1.4).
+        secret: The HMAC key.
+        created_at_s: When the key was created, in seconds since the epoch.
+    """
 
     kid: str
     secret: bytes = field(repr=False)
@@ -49,9 +55,10 @@ class SigningKey:
 class SigningKeys:
     """Creates a new signing key when the current one expires. Old keys still verify their tokens.
 
-    now_s:   returns seconds since the epoch
-    life_s:  how long a key signs tokens
-    grace_s: how long it verifies them after that: the lifetime of a token
+    Args:
+        now_s: Returns the time in seconds since the epoch.
+        life_s: How long a key signs tokens.
+        grace_s: How long a key still verifies tokens afterwards. Pass the lifetime of a token.
     """
 
     def __init__(self, *, now_s: Callable[[], float], life_s: float, grace_s: float) -> None:
@@ -102,7 +109,13 @@ class SessionState(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class TokenClaims:
-    """The user and the session of a valid token."""
+    """The user and the session of a valid token.
+
+    Attributes:
+        username: The user who has logged in.
+        role: The role of the user's account.
+        sid: The id of the login session. It stays the same when the token is refreshed.
+    """
 
     username: str
     role: AccountRole
@@ -133,7 +146,15 @@ class _LoginSession:
 
 
 class AuthService:
-    """Creates, verifies and revokes sessions while `run` is running. `now_s` returns seconds since the epoch."""
+    """Creates, verifies and revokes login sessions. Keep `run` running, so that changes to accounts take effect.
+
+    Args:
+        accounts: The users who can log in.
+        now_s: Returns the time in seconds since the epoch.
+        lifetimes: How long tokens and keys are valid; None for the defaults.
+        metrics: Counts the outcomes of logins; None if the counts are not needed.
+        max_sessions: The maximum number of sessions of all users together.
+    """
 
     def __init__(
         self,
@@ -156,11 +177,17 @@ class AuthService:
         self._listeners: list[RevocationListener] = []
 
     def listen(self, listener: RevocationListener) -> None:
-        """Call `listener` immediately when sessions are revoked."""
+        """Call `listener` with the ids of the sessions, immediately whenever sessions are revoked."""
         self._listeners.append(listener)
 
     async def log_in(self, username: str, password: str) -> LoginAnswer | LoginFailure:
-        """Start a session. If there are too many, remove the oldest one of the user who has most of them."""
+        """Check a password, and start a session.
+
+        At `max_sessions`, the user with the most sessions loses the session that was refreshed longest ago.
+
+        Returns:
+            The access token and the refresh token, or the reason for the failure.
+        """
         account = await self._accounts.verify(username, password)
         if isinstance(account, LoginFailure):
             self._metrics.logins[account.name.lower()] += 1
@@ -170,9 +197,11 @@ class AuthService:
         return self._issue(secrets.token_hex(16), _LoginSession(account))
 
     def refresh(self, refresh_token: str) -> LoginAnswer | None:
-        """Return new tokens for a session, or None if the refresh token is unknown or expired.
+        """Exchange a refresh token for a new access token and a new refresh token.
 
-        If it was used before, the session is revoked.
+        Returns:
+            The tokens; None if the refresh token is unknown or expired. If the refresh token was used before (RFC 9700
+            §4.14.2) or the account has changed, the result is None too, and the session is revoked.
         """
         sid, _, rest = refresh_token.partition(".")
         count, _, _ = rest.partition(".")

@@ -58,16 +58,28 @@ def header_token(request: web.Request) -> str:
 
 
 def require_admin(request: web.Request, auth: AuthService) -> TokenClaims:
-    """Return the claims of an admin's token. Raises like `authorize`."""
+    """Return the claims of an admin's token.
+
+    Raises:
+        web.HTTPUnauthorized: The Authorization header has no valid token.
+        web.HTTPForbidden: The user is not an admin.
+    """
     return authorize(request, auth, lambda claims: claims.is_admin)
 
 
 def authorize(
     request: web.Request, auth: AuthService, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
 ) -> TokenClaims:
-    """Return the claims of a REST request's token. Raises an `HTTPException` with status 401 or 403.
+    """Return the claims of a REST request's token. Checks header, token and permission, in this order (wire.md §1).
 
-    The checks and their order are those of wire.md §1: header, token, permission. The query's token is ignored.
+    Args:
+        request: The request. Only its Authorization header counts: a token in the query is ignored.
+        auth: Verifies the tokens.
+        is_allowed: Returns whether the user has the permission. By default, every user has it.
+
+    Raises:
+        web.HTTPUnauthorized: The token is missing, invalid, expired or revoked.
+        web.HTTPForbidden: `is_allowed` returned False.
     """
     token = header_token(request)
     if not token:
@@ -82,14 +94,16 @@ def authorize(
 
 @dataclass(frozen=True, slots=True)
 class AccessRules:
-    """The configured rules.
+    """The configured rules for who can send requests.
 
-    allowed_origins, allowed_hosts: in addition to those of loopback
-    is_proxied:         whether all requests come through a proxy, so that X-Forwarded-For has the client's address. The
-                        gateway must be reachable only through the proxy. If False, requests with a proxy's headers are
-                        rejected
-    readonly_may_watch: whether users who are not admins can open the socket and read `/admin`
-    metrics_token:      the fixed token for `/metrics`; "" for none
+    Attributes:
+        allowed_origins: The origins besides loopback whose pages can send requests, such as `https://example.com`.
+        allowed_hosts: The names besides loopback that the Host header can have, without a port.
+        is_proxied: Whether all requests come through a proxy, so that X-Forwarded-For has the client's address. The
+            gateway must then be reachable only through the proxy. If False, requests with a proxy's headers are
+            rejected.
+        readonly_may_watch: Whether users who are not admins can open the socket and read `/admin`.
+        metrics_token: The fixed token for `/metrics`; "" for none.
     """
 
     allowed_origins: Collection[str] = ()
@@ -131,7 +145,15 @@ class AccessPolicy:
         return claims.is_admin or self._rules.readonly_may_watch
 
     def authorize_metrics(self, request: web.Request, auth: AuthService) -> None:
-        """Accept the metrics token (this machine if none is set), or a user who can watch. Raises like `authorize`."""
+        """Check that a request is allowed to read `/metrics`.
+
+        It needs the metrics token, or the token of a user who can watch. If no metrics token is configured, a client on
+        this machine needs no token.
+
+        Raises:
+            web.HTTPUnauthorized: A token is needed, and is missing or invalid.
+            web.HTTPForbidden: The user is not allowed to watch.
+        """
         token, sent = self._rules.metrics_token, header_token(request)
         if not ((sent.isascii() and compare_digest(sent, token)) if token else self.is_local(request)):
             authorize(request, auth, self.can_watch)

@@ -21,10 +21,18 @@ class CertificateError(Exception):
 
 
 class Certificates:
-    """A certificate chain and its private key, both PEM files.
+    """The TLS certificate of the gateway, which can be replaced while the gateway runs.
 
-    `context` is for the server's sockets and never changes. New connections get the certificate that was loaded last;
-    open connections continue. Raises `CertificateError`.
+    Args:
+        certificate: The PEM file with the certificate chain.
+        key: The PEM file with the unencrypted private key.
+
+    Attributes:
+        context: The context for the server's sockets, which never changes. New connections get the certificate that was
+            loaded last; open connections continue.
+
+    Raises:
+        CertificateError: A file is unreadable or invalid, the files do not match, or other users can access the key.
     """
 
     def __init__(self, certificate: Path, key: Path) -> None:
@@ -36,9 +44,14 @@ class Certificates:
         self.context.sni_callback = self._select_context
 
     def reload(self, certificate: Path | None = None, key: Path | None = None) -> None:
-        """Load both files again, or other files from now on.
+        """Load the certificate and the key again.
 
-        Raises `CertificateError`. The previous certificate then stays in use.
+        Args:
+            certificate: The certificate file to use from now on; None keeps the path.
+            key: The key file to use from now on; None keeps the path.
+
+        Raises:
+            CertificateError: The files cannot be used. The previous certificate and paths stay in use.
         """
         before = self._certificate, self._key
         self._certificate, self._key = certificate or self._certificate, key or self._key

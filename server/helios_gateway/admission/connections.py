@@ -42,9 +42,13 @@ _ACCEPTS_PER_ITERATION: Final = 64
 
 
 class Connections:
-    """The connections of all ports of a gateway, within its limits.
+    """Counts the connections of all ports of a gateway, and rejects new connections above the limits.
 
-    is_proxied: they come from a proxy, so the limits per address do not apply
+    Args:
+        limits: The maximum numbers and rate of connections, and the HTTP timeouts.
+        rejections: Counts and logs what is rejected.
+        now_s: Returns the time of a monotonic clock.
+        is_proxied: Whether the connections come from a proxy, so that the limits per address do not apply.
     """
 
     def __init__(
@@ -72,14 +76,17 @@ class Connections:
     def factory(self, server: web.Server, *, is_admitted: bool = False) -> Callable[[], asyncio.Protocol]:
         """Return a protocol factory for `create_server`.
 
-        is_admitted: the connections have already passed the limits, in `begin_handshake`
+        Args:
+            server: The aiohttp server that handles the requests.
+            is_admitted: Whether the connections have already passed the limits, in `begin_handshake`.
         """
         return lambda: _NewConnection(lambda transport: self._accept(server, transport, is_admitted=is_admitted))
 
     def begin_handshake(self, host: str) -> bool:
-        """Return whether a new TLS connection is within the limits.
+        """Count a new TLS connection from the IP address `host`, if it is within the limits.
 
-        If so, call `end_handshake` afterwards in any case.
+        Returns:
+            False if the caller must close the connection. After True, call `end_handshake` even if the handshake fails.
         """
         address = rate_key(host)
         if self._check_limits(address) is not None:
@@ -247,8 +254,11 @@ class TlsAcceptor:
 
     asyncio's own server reports a connection only after its handshake, and would hold any number until then.
 
-    protocol:    factory for the protocol after the handshake
-    handshake_s: time limit for a handshake
+    Args:
+        connections: Applies the limits.
+        protocol: Creates the protocol that takes over after the handshake.
+        tls: The server's context.
+        handshake_s: The time limit for a handshake.
     """
 
     def __init__(
@@ -310,10 +320,18 @@ class PortError(Exception):
 
 
 class Port:
-    """A listening port. Port 0 selects a free one when it is first opened, and keeps it.
+    """A listening port, which can be closed and opened again.
 
-    tls:         None serves unencrypted HTTP
-    handshake_s: time limit for a TLS handshake
+    Args:
+        app: The application that handles the requests.
+        host: The address to listen on.
+        port: The port number. 0 selects a free port at the first `open`, and keeps it.
+        connections: Applies the limits to new connections.
+        tls: The server's context; None serves unencrypted HTTP.
+        handshake_s: The time limit for a TLS handshake.
+
+    Attributes:
+        number: The port number. After `open`, it is never 0.
     """
 
     def __init__(
@@ -338,7 +356,7 @@ class Port:
 
     @property
     def url(self) -> str:
-        """The address, after the port was opened."""
+        """The base URL, such as `http://127.0.0.1:8080`. For port 0, it is valid only after `open`."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{'http' if self._tls is None else 'https'}://{host}:{self.number}"
 
@@ -421,7 +439,21 @@ def _port_error(error: OSError, host: str, port: int) -> str:
 
 
 class ClientLimits:
-    """All objects that apply the limits on clients, shared by the ports of a gateway. `now_s` is a monotonic clock."""
+    """The objects that apply the limits on clients, shared by all ports of a gateway.
+
+    Args:
+        limits: The configured limits.
+        metrics: Counts the rejections.
+        accounts: Stores the addresses from which each user has logged in.
+        is_proxied: Whether clients connect through a proxy, so that connections are not limited per address.
+
+    Attributes:
+        now_s: Returns the time of a monotonic clock.
+        rejections: Counts and logs what is rejected.
+        connections: Limits TCP and TLS connections.
+        socket_quota: Limits WebSockets.
+        login_throttle: Limits login attempts.
+    """
 
     def __init__(self, limits: Limits, metrics: Metrics, accounts: Accounts, *, is_proxied: bool = False) -> None:
         self.limits = limits

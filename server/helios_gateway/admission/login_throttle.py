@@ -41,6 +41,12 @@ class LoginThrottle:
     limited too, so that a dictionary cannot be tried from many addresses. Half of that total is a reserve for
     addresses without a wrong password, so an attacker must keep finding new ones to keep the user out. Even then, an
     administrator can make the user's address known.
+
+    Args:
+        limits: The login rate, the backoff and the length of the queues.
+        rejections: Counts and logs what is rejected.
+        accounts: Stores the known addresses. The constructor reads them, which blocks.
+        now_s: Returns the time of a monotonic clock.
     """
 
     def __init__(
@@ -70,9 +76,15 @@ class LoginThrottle:
     async def attempt(
         self, username: str, address: str, log_in: Callable[[], Awaitable[LoginAnswer | LoginFailure]]
     ) -> LoginAnswer | LoginFailure | web.Response:
-        """Call `log_in` when it is this client's turn.
+        """Wait for this client's turn, try its login, and count the outcome.
 
-        Return 429 or 503 with Retry-After if no attempt is allowed now.
+        Args:
+            username: The name that the client has sent, valid or not.
+            address: The client's address, from `AccessPolicy.address`.
+            log_in: Checks the password. It is called at most once.
+
+        Returns:
+            The result of `log_in`. If no attempt is allowed now, the response to send: 429 or 503, with Retry-After.
         """
         # Longer names cannot have an account, so they share one entry.
         name = username if len(username) <= MAX_USERNAME_LENGTH else ""

@@ -21,7 +21,15 @@ class MetricsTokenError(Exception):
 
 
 def read_metrics_token(file: str) -> str:
-    """Return the token in `file`, or else in systemd's credential, or "". Raises `MetricsTokenError`."""
+    """Return the fixed token for `/metrics`; "" if none is configured.
+
+    Args:
+        file: The path of the token's file; "" uses systemd's credential `metrics-token`, if it exists.
+
+    Raises:
+        MetricsTokenError: The file is unreadable, is open to other users, or is not one word of 32 to 256 ASCII
+            characters.
+    """
     folder = os.environ.get("CREDENTIALS_DIRECTORY")
     if not file and not (folder and Path(folder, CREDENTIAL).exists()):
         return ""

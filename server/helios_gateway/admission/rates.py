@@ -16,7 +16,12 @@ _ROUNDING_ERROR: Final = 1e-3
 
 @dataclass(frozen=True, slots=True)
 class Rate:
-    """A burst of `burst` at the same time, and `per_s` per second in the long run. Both are above 0."""
+    """An allowed rate of requests.
+
+    Attributes:
+        per_s: Requests per second in the long run; above 0.
+        burst: How many requests can arrive at the same time; above 0.
+    """
 
     per_s: float
     burst: float
@@ -45,7 +50,12 @@ class LeakyBucket:
 
 
 class RateLimiter(Generic[K]):
-    """A leaky bucket per key, all with the same rate; at most `max_keys`."""
+    """Limits the rate of requests per key, such as an address or a user, with a leaky bucket for each key.
+
+    Args:
+        rate: The allowed rate of each key.
+        max_keys: How many keys are remembered. The key that was counted longest ago is forgotten first.
+    """
 
     def __init__(self, rate: Rate, max_keys: int) -> None:
         self._rate = rate
@@ -55,7 +65,10 @@ class RateLimiter(Generic[K]):
     def wait_s(self, key: K, now_s: float, reserve: float = 0.0) -> float:
         """Return how long the key must wait before its next request; 0 if it need not wait. Nothing is counted.
 
-        reserve: the part of the burst that this request cannot use, in requests
+        Args:
+            key: The sender of the request.
+            now_s: The current time, by the same clock in all calls.
+            reserve: The part of the burst that this request cannot use, in requests.
         """
         bucket = self._buckets.get(key)
         if bucket is None:
@@ -64,7 +77,7 @@ class RateLimiter(Generic[K]):
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:
-        """Count a request and return 0 if it is allowed. Otherwise return how long the key must wait."""
+        """Count a request and return 0 if it is allowed. Otherwise count nothing, and return the seconds to wait."""
         wait_s = self.wait_s(key, now_s)
         if wait_s:
             return wait_s
@@ -101,9 +114,11 @@ class _Failures:
 
 
 class FailureBackoff(Generic[K]):
-    """Exponential backoff per key; at most `max_keys`.
+    """Exponential backoff per key, such as an address.
 
-    Failures are forgotten if there is no new one for `longest_s` after the end of the wait.
+    Args:
+        policy: The waits. A key's failures are forgotten if it has none for `longest_s` after the end of its wait.
+        max_keys: How many keys are remembered. The key that failed longest ago is forgotten first.
     """
 
     def __init__(self, policy: BackoffPolicy, max_keys: int) -> None:
@@ -128,9 +143,14 @@ class FailureBackoff(Generic[K]):
             self._failures.popitem(last=False)
 
     def forget_failures(self, key: K, failures: int | None = None) -> int:
-        """Forget this number of failures, or all, and return how many there were.
+        """Reduce the failure count of a key. Its current wait continues, unless no failure is left.
 
-        A wait that has begun is not shortened.
+        Args:
+            key: The key, known or not.
+            failures: How many failures to forget; None for all.
+
+        Returns:
+            The number of failures before this call.
         """
         failed = self._failures.get(key)
         if failed is None:

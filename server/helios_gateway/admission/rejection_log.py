@@ -30,17 +30,35 @@ class RejectionLog:
         self._throttles: dict[str, _LogThrottle] = {}
 
     def count_rejection(self, reason: RejectionReason, who: str, why: str) -> None:
-        """Count a rejected connection or request."""
+        """Count and log a rejected connection or request.
+
+        Args:
+            reason: The label in `Metrics.refused`.
+            who: The client's address, or `USER at ADDRESS`, for the log.
+            why: The explanation for the log.
+        """
         self.metrics.refused[reason] += 1
         self._log_throttled(f"refused {reason}", who, why)
 
     def count_abuse(self, reason: AbuseReason, who: str, why: str) -> None:
-        """Count a violation of a limit on an open socket."""
+        """Count and log a violation of a limit on an open socket.
+
+        Args:
+            reason: The label in `Metrics.abused`.
+            who: The client's address, or `USER at ADDRESS`, for the log.
+            why: The explanation for the log.
+        """
         self.metrics.abused[reason] += 1
         self._log_throttled(f"abused {reason}", who, why)
 
     def count_rejected_login(self, reason: Literal["limited", "busy"], who: str, why: str) -> None:
-        """Count a login that was rejected before its password was checked."""
+        """Count and log a login that was rejected before its password was checked.
+
+        Args:
+            reason: "limited" for a rate limit or a backoff, "busy" for a full queue.
+            who: The client's address, or `USER at ADDRESS`, for the log.
+            why: The explanation for the log.
+        """
         self.metrics.logins[reason] += 1
         self._log_throttled(f"login {reason}", who, why)
 

@@ -26,7 +26,10 @@ def check_config(loaded: LoadedConfig) -> None:
 def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) -> None:
     """Raise `ConfigError` if others could log in with the demo passwords, add accounts, or read the traffic.
 
-    `accounts` is the account file that the gateway uses.
+    Args:
+        loaded: The configuration to check.
+        accounts: The account file that the gateway uses.
+        has_accounts: Whether the file has an enabled account.
     """
     try:
         check_trusted(accounts)

@@ -37,10 +37,13 @@ class ConfigArgument:
 
 @dataclass(frozen=True, slots=True)
 class LoadedConfig:
-    """The configuration, and for error messages where its values come from.
+    """The configuration, and the origin of its values for error messages.
 
-    text:      the content of `file`
-    overrides: the names of the options and variables that set a key
+    Attributes:
+        config: The values, with all overrides applied.
+        file: The configuration file; None if there is none.
+        text: The content of `file`; "" without a file.
+        overrides: The name of the option or environment variable that set a key, by `(section, key)`.
     """
 
     config: Config
@@ -49,7 +52,12 @@ class LoadedConfig:
     overrides: Mapping[KeyPath, str]
 
     def name(self, path: KeyPath, option: str = "") -> str:
-        """Return the name under which the user set the key. Without a file, that of an unset key is `option`."""
+        """Return the name of a key for an error message: the option or variable that set it, or `[section] key`.
+
+        Args:
+            path: The section and the key.
+            option: The key's command line option. It is returned if there is neither an override nor a file.
+        """
         return self.overrides.get(path) or (option if option and self.file is None else f"[{path[0]}] {path[1]}")
 
     def error(self, path: KeyPath, message: str) -> ConfigError:
@@ -62,7 +70,16 @@ class LoadedConfig:
 def read_config(
     file: Path | None, environment: Mapping[str, str], arguments: Mapping[KeyPath, ConfigArgument]
 ) -> LoadedConfig:
-    """Read the configuration. Raises `ConfigError`. `check_config` checks whether the values fit together."""
+    """Read the configuration. Use `check_config` to check whether the values fit together.
+
+    Args:
+        file: The TOML file; None for the defaults. Relative paths in the file start at its folder.
+        environment: The environment variables. `HELIOS_GATEWAY_SECTION_KEY` overrides the file.
+        arguments: The values from the command line, by `(section, key)`. They override file and environment.
+
+    Raises:
+        ConfigError: The file cannot be read, a key is unknown, or a value is invalid.
+    """
     config, text = (Config(), "") if file is None else _read_file(file)
     overrides = {}
     for path, argument in (*_variables(environment), *arguments.items()):
@@ -111,7 +128,7 @@ def variable_name(path: KeyPath) -> str:
 
 
 def with_value(config: Config, path: KeyPath, value: Any) -> Config:
-    """Return the configuration with another value of one key."""
+    """Return a copy of `config` in which `path`, a `(section, key)`, has `value`. The value is not checked."""
     section, name = path
     return replace(config, **{section: replace(getattr(config, section), **{name: value})})
 

@@ -17,9 +17,13 @@ if TYPE_CHECKING:
 class DemoOptions:
     """The cluster that `--demo` starts.
 
-    seed:     None for a random one
-    speed:    simulated seconds per second, 1 to 50
-    has_past: begin three minutes ago. The cluster then waits for the first monitor, which observes them
+    Attributes:
+        nodes: The number of nodes at the start, 1 to 9.
+        seed: The seed of the simulation; None for a random seed.
+        speed: Simulated seconds per second, 1 to 50.
+        has_random_faults: Whether nodes join, crash and transfer leadership at random.
+        has_past: Whether the simulation begins about three minutes ago. The cluster is then paused until the first
+            monitor has read the observations of those minutes.
     """
 
     nodes: int = 3
@@ -31,7 +35,12 @@ class DemoOptions:
 
 @dataclass(frozen=True)
 class DemoCluster:
-    """A running demo cluster. With `access`, the window injects faults."""
+    """A running demo cluster.
+
+    Attributes:
+        gateway: The address and the login of its gateway.
+        access: The client with which the window injects faults.
+    """
 
     gateway: "EmbeddedGateway"
     access: DemoAccess

@@ -16,7 +16,15 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 @dataclass(frozen=True, slots=True)
 class EmbeddedGateway:
-    """The address and login of a demo gateway. `members` returns the names of the current nodes."""
+    """The address and login of a demo gateway.
+
+    Attributes:
+        url: The base URL, such as `http://127.0.0.1:41234`.
+        username: The name of the only account, which is an admin.
+        password: The random password of the account.
+        members: Returns the names of the current nodes, running or not.
+        past: The simulated minutes before the start; None without `has_past`.
+    """
 
     url: str
     username: str
@@ -36,7 +44,20 @@ async def embedded_gateway(
 ) -> AsyncIterator[EmbeddedGateway]:
     """Serve a simulated cluster on a free loopback port, with a new password each time.
 
-    See `DemoOptions` for the parameters.
+    Args:
+        nodes: The number of nodes at the start, 1 to 9.
+        seed: The seed of the simulation; None for a random seed.
+        has_random_faults: Whether nodes join, crash and transfer leadership at random.
+        speed: Simulated seconds per second.
+        has_past: Whether the simulation begins about three minutes ago. It is then paused until the caller has read all
+            of `EmbeddedGateway.past.observations`.
+
+    Yields:
+        The address and the login. The gateway runs in this event loop until the block is left.
+
+    Raises:
+        PortError: No port can be opened.
+        ValueError: `nodes` is out of range.
     """
     simulation = Simulation(
         seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS

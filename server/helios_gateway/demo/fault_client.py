@@ -18,7 +18,13 @@ FAULT_TIMEOUT_S: Final = 5.0
 
 @dataclass
 class DemoClient:
-    """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
+    """Injects faults into the demo gateway that this program started. It logs in when needed.
+
+    Attributes:
+        url: The gateway's base URL, without a slash at the end.
+        username: The name of an admin account, which other clients can use too.
+        password: The password of the account.
+    """
 
     url: str
     username: str
@@ -26,7 +32,11 @@ class DemoClient:
     _token: str = field(default="", repr=False)
 
     async def fault(self, fault: Mapping[str, object]) -> None:
-        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Raises `DemoError`."""
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. `simulation.engine.faults` has all kinds.
+
+        Raises:
+            DemoError: The gateway is unreachable, or has rejected the fault. The text is a message for the user.
+        """
         try:
             async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
                 if not self._token:

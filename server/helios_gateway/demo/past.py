@@ -27,9 +27,18 @@ _SETTLED_S: Final = 10
 
 
 class SimulatedPast:
-    """Implements `Past`. Its `cluster` is paused until all observations were taken, and then runs in real time.
+    """Implements `Past`: simulates the minutes before the demo opens, with a crashed leader and a slow node.
 
-    on_present: is called when the simulation has reached the present
+    Args:
+        simulation: A new simulation without random faults.
+        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        speed: Simulated seconds per second, from the present on.
+        on_present: Called once, when the simulation has reached the present.
+
+    Attributes:
+        since_ns: The wall-clock time at which the past begins.
+        cluster: The cluster to serve. It is paused until `observations` was read, and then runs in real time.
+        observations: An iterator over what a monitor would have received, oldest first. Reading it runs the simulation.
     """
 
     def __init__(

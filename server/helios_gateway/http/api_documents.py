@@ -18,9 +18,10 @@ VERSION: Final = "1.0.0"
 
 
 class ApiDocuments:
-    """The routes of both documents. They need no token, because they contain nothing confidential.
+    """The routes `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential.
 
-    is_simulated: add `x-simulated`, which says that the cluster is a simulation
+    Args:
+        is_simulated: Whether to add `x-simulated`, which says that the cluster is a simulation.
     """
 
     def __init__(self, *, is_simulated: bool) -> None:

@@ -43,7 +43,9 @@ class GatewayHealth:
     def report(self, _excluded: Container[str] = (), _has_details: bool = True, /) -> tuple[bool, list[str]]:
         """Return whether the gateway is ready, and one line per problem.
 
-        The arguments are for further checks: those to ignore, and whether lines can have names and addresses.
+        Args:
+            _excluded: For subclasses: the names of the checks to ignore.
+            _has_details: For subclasses: whether the lines can contain names and addresses.
         """
         reason = self._why_not_serving()
         if not reason and not all(
@@ -67,7 +69,15 @@ class GatewayHealth:
 
 
 class HealthRoutes:
-    """The routes for health checks and metrics. `gauges` returns the current values for `/metrics`."""
+    """The routes `/healthz`, `/readyz` and `/metrics`.
+
+    Args:
+        health: Decides whether the gateway is ready.
+        auth: Verifies the tokens.
+        access: Decides who can read the metrics and the details of problems.
+        metrics: The counters for `/metrics`.
+        gauges: Returns the current values for `/metrics`.
+    """
 
     def __init__(
         self,

@@ -169,12 +169,19 @@ class LatencyReport(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One operation, available at each of its paths.
+    """One operation of the HTTP API.
 
-    responses:   the types of a successful response, any of them; str is plain text
-    security:    the accepted kinds of authorization; "" stands for no token. None at all if it is public
-    query:       the query parameters and their descriptions
-    errors:      the error statuses and their descriptions; the body is plain text, unless `error_types` has a type
+    Attributes:
+        paths: The paths at which the operation is available.
+        method: The HTTP method, in lower case.
+        summary: One line about what the operation does.
+        responses: The possible types of a successful response; `(str,)` for plain text, empty to describe no body.
+        body: The type of the request's JSON body; None if there is none.
+        security: The accepted security schemes, in which "" stands for no token. Empty for a public operation.
+        query: The description of each query parameter, by name.
+        errors: The description of each error, by HTTP status.
+        error_types: The type of an error's JSON body, by HTTP status. Other errors are plain text.
+        status: The HTTP status of a successful response.
     """
 
     paths: tuple[str, ...]

@@ -33,7 +33,10 @@ _HEADERS: Final = {
 class PageRoutes:
     """The page, which needs no token, and the list of clusters, for users who can watch them.
 
-    paths: the prefix of each cluster's paths, by its name
+    Args:
+        auth: Verifies the tokens.
+        access: Decides what each user and address is allowed to do.
+        paths: The path prefix of each cluster, by name. The name "" is listed as "Demo".
     """
 
     def __init__(self, auth: AuthService, access: AccessPolicy, paths: Mapping[str, str]) -> None:

@@ -24,7 +24,10 @@ class QueueFullError(Exception):
 
 
 class RecordingQueue:
-    """Lets users take turns, and the logins of each user, however many requests each of them sends."""
+    """Schedules the requests for parts of recordings fairly: users take turns, and so do the logins of each user.
+
+    A request stays within `admitted` until its response is sent, and within `turn` while its file is created.
+    """
 
     def __init__(self) -> None:
         self._counts: Counter[Hashable] = Counter()
@@ -42,7 +45,16 @@ class RecordingQueue:
 
     @asynccontextmanager
     async def turn(self, username: str, sid: str, cluster: str) -> AsyncIterator[None]:
-        """Wait until the request can create its part within this context. Raises `QueueFullError`."""
+        """Wait until a request can create its part of a recording, and hold the turn for at most `TURN_S`.
+
+        Args:
+            username: The user who sent the request.
+            sid: The id of the login session.
+            cluster: Any text that identifies the cluster.
+
+        Raises:
+            QueueFullError: The wait exceeded `WAIT_S`, or too many parts of this cluster are still being created.
+        """
         with ExitStack() as held:
             try:
                 async with asyncio.timeout(WAIT_S):

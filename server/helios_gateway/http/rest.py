@@ -67,6 +67,11 @@ class LoginRoutes:
     """The routes for login, refresh, logout and revocation.
 
     A logout ends only its own login; revocation is for admins.
+
+    Args:
+        auth: Creates and revokes the sessions.
+        access: Finds the address of each client.
+        client_limits: The login throttle, and the time limit for a request's body.
     """
 
     def __init__(self, auth: AuthService, access: AccessPolicy, client_limits: ClientLimits) -> None:
@@ -158,7 +163,14 @@ async def _read_body(request: web.Request, timeout_s: float) -> bytes:
 
 
 class FaultRoutes:
-    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`."""
+    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
+
+    Args:
+        cluster: The simulation that gets the faults.
+        auth: Verifies the tokens.
+        access: Decides whether a client is on this machine.
+        body_s: The time limit for a request's body.
+    """
 
     def __init__(self, cluster: SimulatedCluster, auth: AuthService, access: AccessPolicy, body_s: float) -> None:
         self._cluster = cluster
@@ -210,9 +222,13 @@ def _field_and_reason(text: str) -> tuple[str, str]:
 
 
 class RecordingRoute:
-    """The route for parts of the recording of a cluster, for everyone who can watch it. Without one, they are empty.
+    """The route that sends a time range of a cluster's recording to users who can watch the cluster.
 
-    All routes of a port share `queue`.
+    Args:
+        cluster: The cluster. If it has no recording of the range, the response is 204.
+        auth: Verifies the tokens.
+        access: Decides what each user and address is allowed to do.
+        queue: Schedules the requests. All recording routes of a port share it.
     """
 
     def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, queue: RecordingQueue) -> None:
@@ -266,7 +282,15 @@ async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
 
 
 class AdminRoutes:
-    """The routes under `/admin`. Requests without `?node=` get the data of `node`; if it is "", of the main node."""
+    """The routes under `/admin` (wire.md §5).
+
+    Args:
+        cluster: Knows which nodes exist and run.
+        admin: Builds the response bodies.
+        auth: Verifies the tokens.
+        access: Decides what each user and address is allowed to do.
+        node: The node for requests without `?node=`; "" for the main node.
+    """
 
     def __init__(
         self, cluster: ClusterBackend, admin: AdminReads, auth: AuthService, access: AccessPolicy, node: str

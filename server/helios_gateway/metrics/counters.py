@@ -32,15 +32,16 @@ ResumeOutcome = Literal["whole", "gone", "other_boot"]
 class Metrics:
     """Counters since the start of the gateway.
 
-    logins:    login attempts, by `LoginOutcome`
-    refused:   rejected connections and requests, by `RejectionReason`
-    abused:    violations of limits on open sockets, by `AbuseReason`
-    closed:    sockets that the gateway closed, by close code
-    resumed:   sockets that asked for missed messages, by `ResumeOutcome`
-    published: messages by type; each counts once, however many clients receive it
-    delivered: messages written to clients
-    lost:      messages that were dropped for slow clients, and reported to them
-    bytes_out: size of all frames written, before TLS
+    Attributes:
+        logins: Login attempts, by `LoginOutcome`.
+        refused: Rejected connections and requests, by `RejectionReason`.
+        abused: Violations of limits on open sockets, by `AbuseReason`.
+        closed: Sockets that the gateway closed, by close code.
+        resumed: Sockets that asked for missed messages, by `ResumeOutcome`.
+        published: Messages by type. Each counts once, however many clients receive it.
+        delivered: Messages put into the queues of clients.
+        lost: Messages that were dropped for slow clients, and reported to them.
+        bytes_out: The size of the `delivered` messages, without frame headers and TLS.
     """
 
     logins: Counter[str] = field(default_factory=Counter)
@@ -58,10 +59,11 @@ class Metrics:
 class Gauges:
     """Current values for `/metrics`.
 
-    sockets:     number of open sockets, by the node that they watch
-    connections: number of open connections of any kind
-    running:     whether each simulated node is running
-    is_ready:    whether `/readyz` reports success
+    Attributes:
+        sockets: The number of open sockets, by the node that they watch (`CLUSTER/NODE` with several clusters).
+        connections: The number of open connections of any kind.
+        running: Whether each simulated node is running, with keys as in `sockets`.
+        is_ready: Whether `/readyz` reports success.
     """
 
     sockets: Mapping[str, int]

@@ -16,7 +16,13 @@ from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, M
 
 
 class Exposition:
-    """The response body of `/metrics`. `gauges` returns the current values, and `further` those that follow them."""
+    """Builds the response body of `/metrics`.
+
+    Args:
+        metrics: The gateway's counters.
+        gauges: Returns the current values for each scrape.
+        further: Returns additional metric families for each scrape, such as the verdicts about clusters.
+    """
 
     def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges], further: Callable[[], Iterable[Metric]]) -> None:
         self._registry = CollectorRegistry(auto_describe=False)

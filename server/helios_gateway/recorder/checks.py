@@ -24,7 +24,10 @@ def slowdown_of(state: ClusterState) -> int:
 
 
 def why_not_observing(state: ClusterState, now_ns: int) -> str:
-    """A cluster is observed while a member reports, and also while its members are proved to be down."""
+    """Return why the cluster's state is unknown; "" if the cluster is observed.
+
+    A cluster is observed while a member reports, and also while its members are proved to be down.
+    """
     health = assess(state, now_ns)
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
     if state.members and is_known and not is_state_old(state, now_ns):
@@ -35,7 +38,12 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
 
 
 def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
-    """`status` is that of a running monitor, and `now_ns` the time of its last observation."""
+    """Return why the cluster is not being recorded; "" if it is.
+
+    Args:
+        status: The recording status of a running monitor. None means that another process is recording.
+        now_ns: The time of the monitor's last observation.
+    """
     if status is None:
         return "Another process is recording this cluster. Stop it, or run this recorder as another user."
     if status.problem:
@@ -47,7 +55,13 @@ def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
 
 
 def why_not_delivering(failures: Sequence[str], mistakes: Sequence[Mistake]) -> str:
-    """Every mistake in the settings counts, because a misspelled key or section may have been meant as the webhook."""
+    """Return why alerts may not be delivered; "" if there is no problem.
+
+    Args:
+        failures: The notifier's current problems, as sentences.
+        mistakes: The errors in the settings file. Every error counts, because a misspelled key or section may have been
+            meant as the webhook.
+    """
     if not mistakes:
         return " ".join(failures)
     where = f" in line {mistakes[0].line}" if mistakes[0].line else ""

@@ -23,9 +23,13 @@ class LeaderStateChange(StateChange, frozen=True, gc=False):
 def leader_change(
     before: ClusterState, was_running: Collection[str], after: ClusterState, running: Collection[str]
 ) -> LeaderStateChange | None:
-    """Return that a leader was elected, or else that it was lost; None if neither happened.
+    """Return the `state_change` for an elected leader, or else for a lost leader; None if neither happened.
 
-    `was_running` and `running` are the members that report a status. The role of the others is "Unknown".
+    Args:
+        before: The previous state.
+        was_running: The members that reported a status in `before`. Other members have the role "Unknown".
+        after: The current state.
+        running: The members that report a status in `after`.
     """
     # Followers name a dead leader until their election timeout, so it must report itself.
     old = before.health.leader if before.health.leader in was_running else None
@@ -57,7 +61,7 @@ def _role(state: ClusterState, running: Collection[str], node: str) -> str:
 
 
 def measured_latency(report: MemberReport, now_ns: int) -> Latency | None:
-    """Return what was measured at a member that does not report the latency of its RPCs; None if that is nothing."""
+    """Return a `latency` body from recent measurements, for a member that reports no RPC latency; None without any."""
     recent = [measurement for measurement in report.measurements if now_ns - measurement.at_ns <= _RECENT_NS]
     samples_ms = {
         "status_request": [

@@ -27,8 +27,9 @@ class RecorderHealth(GatewayHealth):
     def report(self, excluded: Container[str] = (), has_details: bool = True, /) -> tuple[bool, list[str]]:
         """Return whether the recorder is ready, and one line per problem.
 
-        excluded:    checks that are ignored
-        has_details: False leaves out names and reasons, which can contain addresses
+        Args:
+            excluded: The values of `Check` to ignore.
+            has_details: False leaves out names and reasons, which can contain addresses.
         """
         if self._overload.problem == OVERLOADED and Check.OBSERVING not in excluded:
             return False, [OVERLOADED]  # it explains the other problems

@@ -19,6 +19,11 @@ async def send_heartbeats(
     """Send a heartbeat after each whole period in which the gateway was ready and had a URL. Runs until cancelled.
 
     There is none at the start, or a gateway in a crash loop would seem alive.
+
+    Args:
+        url: Returns the current heartbeat URL; "" if none is set.
+        is_ready: Returns whether the gateway is ready. It is checked once per second.
+        sleep: Waits for a number of seconds. Tests replace it.
     """
     wait_s, failure = PERIOD_S, ""
     while True:

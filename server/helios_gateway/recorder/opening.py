@@ -23,7 +23,16 @@ from helios_gateway.recorder.overload import Overload
 
 
 async def open_recorder(config: Config, environment: Mapping[str, str], access: SourceOptions) -> Workload | None:
-    """Return the recorder for a configuration with sources, otherwise None. See `open_clusters`."""
+    """Return the recorder for a configuration with sources, otherwise None.
+
+    Args:
+        config: The gateway's configuration.
+        environment: The environment variables with passwords and tokens.
+        access: The options for the connection to each cluster.
+
+    Raises:
+        SourceError: `open_clusters` cannot use a source or NATS.
+    """
     if not config.cluster.sources:
         return None
     isolate_blocking_calls(asyncio.get_running_loop())
@@ -50,11 +59,20 @@ async def open_clusters(
     address: str = "",
     throttle: Throttle | None = None,
 ) -> Mapping[str, ObservedCluster]:
-    """Return the clusters by name. Raises `SourceError`.
+    """Return the configured real clusters by name. They are not watched until their `run` is called.
 
-    `access` says how to connect to each of them. A file that cannot be used yet is not an error.
-    `address` is where this recorder listens. With NATS, it is a part of its identity.
-    While the clusters are served, they are recorded, and alerts are sent, according to the settings of this user.
+    They are then recorded, and alerts are sent, according to the settings of this user.
+
+    Args:
+        settings: The section [cluster], with the sources and the address of NATS.
+        environment: The environment variables with passwords and tokens.
+        access: The options for the connection to each cluster. A file that cannot be used yet is not an error.
+        address: The `HOST:PORT` on which this recorder listens. With NATS, it is a part of the recorder's identity.
+        throttle: Slows down polling during overload; None for no throttling.
+
+    Raises:
+        SourceError: A source or the address of NATS is invalid, a login is incomplete, two clusters have the same name,
+            or nats-py is missing.
     """
     saved_clusters, secrets = SavedClusters(), Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None

@@ -40,7 +40,9 @@ _log = logging.getLogger(__name__)
 class Overload:
     """Sets the level of `throttle` by how late the event loop is, while `run` runs.
 
-    problem: `SLOWED`, `OVERLOADED`, or "" if there is none
+    Attributes:
+        throttle: The throttle to pass to the monitors.
+        problem: `SLOWED`, `OVERLOADED`, or "" if there is no problem.
     """
 
     def __init__(self) -> None:
@@ -61,7 +63,12 @@ class Overload:
             self.add(max(0.0, loop.time() - due_s), time.process_time() - cpu_s)
 
     def add(self, delay_s: float, cpu_s: float) -> None:
-        """Count how late the next timer was, and the CPU time since the last one. Log if the problem changes."""
+        """Add a sample, and adjust the throttle once there are enough samples. A change of `problem` is logged.
+
+        Args:
+            delay_s: How late the sampling timer was.
+            cpu_s: The CPU time that the process has used since the previous sample.
+        """
         self._cpu_s += cpu_s
         self._now_s += _PERIOD_S + delay_s
         # A loop that is very late takes few samples, so each counts for the periods that it has missed.

@@ -26,13 +26,15 @@ class Check(StrEnum):
 class ClusterReadiness:
     """What the gateway does for one real cluster at present, and what it knows.
 
-    checks: why each check fails, as sentences without secrets; "" if it passes. One that does not apply is left out
-    due:    per channel that is set, how many notifications it has not accepted yet
-    slowdown: its members are polled this many times less often than usual
-    health, incidents: the view and the open incidents, which can be old while the cluster is not observed
-    is_watched, is_alerting: whether its monitor runs here, and whether this recorder sends its alerts
-
-    A cluster that other recorders are responsible for has no checks.
+    Attributes:
+        checks: Why each check fails, as sentences without secrets; "" if it passes. Checks that do not apply are left
+            out, so a cluster that other recorders are responsible for has none.
+        due: Per configured channel, how many notifications the channel has not accepted yet.
+        slowdown: The members are polled this many times less often than usual.
+        health: The cluster's health, which can be stale while the cluster is not observed.
+        incidents: The open incidents, which can be stale too.
+        is_watched: Whether the cluster's monitor runs in this recorder.
+        is_alerting: Whether this recorder sends the cluster's alerts.
     """
 
     checks: Mapping[Check, str]

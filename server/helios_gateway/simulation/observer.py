@@ -12,9 +12,14 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 
 class SimulationObserver:
-    """Passes the messages of each node to `on_observation`, from its first status on.
+    """Turns the messages of a simulated cluster into observations, without a socket.
 
-    They have no sequence numbers and the epoch 0, so that a real connection can continue after them.
+    The observations have no sequence numbers and the epoch 0, so that a real connection can continue after them.
+
+    Args:
+        cluster: The cluster. A node's events are observed from the first `send_status` for that node on.
+        now_ns: Returns the time for an observation, in nanoseconds since the epoch.
+        on_observation: Called with each observation.
     """
 
     def __init__(
@@ -35,7 +40,13 @@ class SimulationObserver:
         self.send(node, "error" if isinstance(status, ServerError) else "status", status)
 
     def send(self, node: str, message_type: str, body: Any) -> None:
-        """Observe a message of a node."""
+        """Pass one message to `on_observation`.
+
+        Args:
+            node: The node that sends the message.
+            message_type: The `type`, such as "latency".
+            body: The `data`: any value that msgspec can encode.
+        """
         now_ns = self._now_ns()
         message = {"type": message_type, "timestamp": format_timestamp(now_ns, 6), "data": body, "simulated": True}
         self._on_observation(Observation(node, 0, now_ns, Kind.FRAME, encode(message).decode()))

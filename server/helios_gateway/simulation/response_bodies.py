@@ -62,7 +62,13 @@ def status(view: NodeView) -> Status:
 
 
 def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
-    """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none had a reply."""
+    """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none had a reply.
+
+    Args:
+        view: The node's state.
+        now_s: The current time, in simulated seconds.
+        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+    """
     aggregated = latency_by_rpc(view.latency.values())
     return Latency(aggregated=aggregated, peers=peer_table(view, now_s, wall_ns)) if aggregated else None
 
@@ -92,12 +98,25 @@ def error_rate(record: RpcRecord) -> float:
 
 
 def peer_table(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, PeerLatency]:
-    """Return the latency to each peer, by its id."""
+    """Return the latency to each peer, by its id.
+
+    Args:
+        view: The state of the node that has measured the latency.
+        now_s: The current time, in simulated seconds.
+        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+    """
     return {peer: peer_latency(peer, record, now_s, wall_ns) for peer, record in view.latency.items()}
 
 
 def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -> PeerLatency:
-    """Return the latency to one peer."""
+    """Return the latency to one peer.
+
+    Args:
+        peer: The peer's id.
+        record: What a node has measured for this peer.
+        now_s: The current time, in simulated seconds.
+        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+    """
     contact_s = record.last_contact_s
     return PeerLatency(
         peer_id=peer,
@@ -216,7 +235,14 @@ def uptime_statistics(record: UptimeRecord, now_s: float) -> UptimeStatistics:
 
 
 def uptime_history(node: str, record: UptimeRecord, now_s: float, wall_ns: WallNs) -> UptimeHistory:
-    """Return the last events, oldest first, and the statistics (wire.md §5)."""
+    """Return the last events, oldest first, and the statistics (wire.md §5).
+
+    Args:
+        node: The node's name.
+        record: The runs and events of the node's process.
+        now_s: The current time, in simulated seconds.
+        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+    """
     events = tuple(
         UptimeEvent(
             event.type, format_timestamp(wall_ns(event.at_s), 0), reason=event.reason or None, term=event.term or None

@@ -113,7 +113,13 @@ class SimulationClock:
 
 
 class SimulatedAdmin:
-    """Implements `AdminReads` for a simulation. `now_s` returns the simulated time."""
+    """Implements `AdminReads` for a simulation.
+
+    Args:
+        view: Returns the state of the node with the given name.
+        now_s: Returns the simulated time.
+        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+    """
 
     def __init__(self, view: Callable[[str], NodeView], now_s: Callable[[], float], wall_ns: WallNs) -> None:
         self._view = view
@@ -199,10 +205,17 @@ class SimulatedAdmin:
 class SimulatedCluster:
     """Implements `ClusterBackend` with a simulation, which advances while `run` is running.
 
-    now_ns:      returns the wall-clock time in nanoseconds since the epoch
-    speed:       simulated seconds per second
-    since_ns:    a wall-clock time in the past at which the simulation starts. It then waits for `catch_up`
-    last_tick_s: time of the last iteration of `run`, by the clock of the event loop; it advances during a pause too
+    Args:
+        simulation: The simulation to advance and serve.
+        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        speed: Simulated seconds per second.
+        since_ns: A wall-clock time in the past at which the simulation starts. It is then paused until `catch_up`
+            reaches the present. None starts now.
+        description: One line about the cluster, printed at the start.
+
+    Attributes:
+        last_tick_s: The time of the last iteration of `run`, by the clock of the event loop. It advances during a pause
+            too.
     """
 
     is_simulated = True
@@ -269,7 +282,11 @@ class SimulatedCluster:
             before = now
 
     async def apply(self, fault: Fault) -> None:
-        """Inject a fault. Raises `FaultError` if that is not possible; then nothing has changed."""
+        """Inject a fault or change the pace of time, and make the running nodes send their status.
+
+        Raises:
+            FaultError: The fault is invalid, or not possible now. Nothing has changed.
+        """
         check(fault)
         events: list[SimulationEvent] = []
         match fault:
@@ -301,7 +318,12 @@ class SimulatedCluster:
         return self._clock.wall_ns(self._simulation.now_s)
 
     def catch_up(self, seconds: float, *, is_present: bool = False) -> None:
-        """Run seconds of the past immediately. If they end at the present, continue in real time."""
+        """Simulate a part of the past immediately, for a cluster that was created with `since_ns`.
+
+        Args:
+            seconds: How far to advance the simulation.
+            is_present: Whether this step reaches the present. `run` then continues in real time.
+        """
         until_s = self._simulation.now_s + seconds
         while (left_s := round(until_s - self._simulation.now_s, 9)) > 0:
             step_s = min(left_s, _PAST_STEP_S)

@@ -20,14 +20,19 @@ class Client:
     """A connected client. Only `write` waits for it, so it delays nobody. Times are those of `time.monotonic`.
 
     Attributes:
-        audience: The node or the stream that it watches.
-        port_node: The node of the port that it connected to; "" if that serves all nodes of a real cluster.
-        sid: Its login session.
-        prev: The number of the last message for it, also if that was dropped.
-        unsent_bytes: The size of the queue. `Channel` keeps it within the limit.
-        lost: How many messages were dropped since `lagging_since_s`, and not reported yet.
-        awaits_pong: Whether the ping of `pinged_s` has no response yet.
-        closing: The code and the reason, once `end` was called.
+        socket: The client's WebSocket.
+        transport: The connection below the socket, which is aborted if the client does not close it.
+        audience: The node or the stream that the client watches.
+        port_node: The node of the port that the client connected to; "" if the port serves all nodes of a real cluster.
+        sid: The id of the login session.
+        topics: The current subscription.
+        prev: The number of the last message for this client, even if the message was dropped; 0 if there was none.
+        unsent_bytes: The size of the queue. `Channel` drops messages while it is above the limit.
+        lost: How many messages were dropped, and not reported yet.
+        lagging_since_s: When the first of the `lost` messages was dropped.
+        pinged_s: When the last ping was queued; at first, when the client connected.
+        awaits_pong: Whether the last ping has no response yet.
+        closing: The close code and the reason; None until `end` is called.
     """
 
     socket: web.WebSocketResponse
@@ -58,10 +63,15 @@ class Client:
                 await self.socket.send_frame(*frame)
 
     def end(self, code: int, reason: str, grace_s: float) -> tuple[int, bytes]:
-        """End `write` after the waiting frames, and cut the connection if it is still open after `grace_s` seconds.
+        """Let `write` return after the queued frames. Only the first call has an effect.
+
+        Args:
+            code: The WebSocket close code.
+            reason: The text for the close frame. It is cut to 123 bytes.
+            grace_s: The connection is aborted if it is still open after this time.
 
         Returns:
-            `closing`. Only the first call has an effect.
+            The code and the encoded reason of the first call. No close frame is sent here.
         """
         if self.closing is None:
             self.closing = code, reason.encode()[:_MAX_REASON_BYTES].decode(errors="ignore").encode()

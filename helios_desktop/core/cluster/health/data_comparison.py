@@ -9,12 +9,13 @@ from helios_desktop.core.model.sentences import names_text, sorted_names
 
 
 class ComparedData(NamedTuple):
-    """The result of one comparison.
+    """The result of one comparison of the members' data hashes.
 
-    groups:       the members with the same data, the largest group first; empty unless two hashes were comparable
-    incomparable: the members whose hash covers other revisions, because of a compaction
-    is_confirmed: the data differs, and the comparison before had the same groups
-    evidence:     the last of the comparable hashes
+    Attributes:
+        groups: The members with the same data, the largest group first; empty unless two hashes were comparable.
+        incomparable: The members whose hash covers other revisions, because of a compaction.
+        is_confirmed: The data differs, and the comparison before had the same groups.
+        evidence: The last of the comparable hashes.
     """
 
     groups: tuple[tuple[str, ...], ...]

@@ -18,7 +18,13 @@ DATA_LOSS_NS: Final = 600 * NS
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    """Return whether the term of the whole cluster fell: the cluster was replaced, or restored from a copy."""
+    """Return whether the term of the whole cluster fell: the cluster was replaced, or restored from a copy.
+
+    Args:
+        state: Has `after` already, but still the highest term from before the status.
+        before: The observer before its new status.
+        after: The observer with the new status.
+    """
     term = after.report.present_term or 0
     # When its term fell, others may still have reported the old one.
     had_fallen = any(
@@ -55,7 +61,13 @@ def _stored(status: MemberStatus) -> int:
 
 
 def suspect_data_loss(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Remember what the new status of an observer shows."""
+    """Return the state with an unconfirmed `DataLoss` if a new status shows that the term or the stored data fell.
+
+    Args:
+        state: Has `after` already, but still the term and the write history from before the status.
+        before: The observer before its new status.
+        after: The observer with the new status.
+    """
     old, new, highest = before.report.status, after.report.status, state.writes.highest
     if new is None or any(loss.value.node in ("", after.node) for loss in state.data_losses):
         return state

@@ -20,10 +20,12 @@ _STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after th
 class PeerContact(Struct, frozen=True, gc=False):
     """Whether a member receives the messages that it expects from a peer.
 
-    is_lost:    None if the report proves nothing
-    silent_ns:  for how long messages were due and none arrived, when that was reported
-    contact_ns: a message arrived at this time or later
-    hung_ns:    for how much of the silence its requests have not even been refused; 0 while they are
+    Attributes:
+        is_lost: Whether the messages have stopped; None if the report proves nothing.
+        silent_ns: For how long messages were due and none arrived, when that was reported.
+        contact_ns: A message arrived at this time or later; None if no message is known.
+        observation: The member's report.
+        hung_ns: For how much of the silence the member's requests have not even been refused; 0 while they are.
     """
 
     is_lost: bool | None
@@ -36,17 +38,21 @@ class PeerContact(Struct, frozen=True, gc=False):
 class Evidence:
     """The reports that are valid at the time of a state.
 
-    capabilities: of its servers
-    duplicates:   the ids that two nodes claim
-    observers:    the observer of each member, whether its report is valid or not
-    valid:        the observers of members whose last status or role is still current
-    measured:     the reports of members whose last measurement is current, whether their status is or not
-    voters:       the members that vote
-    quorum:       how many of them are a majority
-    is_half_enough: its server elects and commits with one voter fewer than that
-    is_partial:   there may be more members than are known
-    cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
-    conditions:   what the sources have themselves proved about the cluster or its members, by cause
+    Args:
+        state: The state, which is judged at its own `now_ns`.
+
+    Attributes:
+        capabilities: The capabilities of the server that is polled most slowly.
+        duplicates: The ids that two nodes claim.
+        observers: The observer of each member by node id, whether its report is valid or not.
+        valid: The entries of `observers` whose last status or role is still current.
+        measured: By node id, the reports whose last measurement is current, whether their status is or not.
+        voters: The members that vote.
+        quorum: How many voters are a majority.
+        is_half_enough: The server elects and commits with one voter fewer than `quorum`.
+        is_partial: There may be more members than are known.
+        cut_off_ns: A peer that is silent, but still reports to the monitor, counts as slow until this time has passed.
+        conditions: What the sources have themselves proved about the cluster or its members, by cause.
     """
 
     def __init__(self, state: ClusterState) -> None:
@@ -88,7 +94,7 @@ class Evidence:
         self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
     def paced(self, duration_ns: int) -> int:
-        """Return the time in which as many reports arrive as usually do in `duration_ns`."""
+        """Return `duration_ns` times the slowdown of polling, so that the duration covers as many reports as usual."""
         return duration_ns * self.capabilities.slowdown
 
     def _is_valid(self, observer: ObserverState) -> bool:
@@ -178,7 +184,11 @@ class Evidence:
         return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
 
     def contacts(self, node: str) -> Mapping[str, PeerContact]:
-        """Return whether the member has contact with each peer from which it expects messages in its present role."""
+        """Return the member's contact with each peer from which it expects messages in its present role.
+
+        Returns:
+            The contacts by peer id; empty if the member has no current report of them.
+        """
         if node not in self._contacts:
             self._contacts[node] = dict(self._find_contacts(self.valid[node])) if node in self.valid else {}
         return self._contacts[node]
@@ -251,7 +261,9 @@ class Evidence:
     def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
         """Return whether a majority responds to a leader, or it commits without one; None if it does not report that.
 
-        within_ns: a lost peer still counts if it responded within this time
+        Args:
+            node: The leader.
+            within_ns: A lost peer still counts if it responded within this time.
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
         lost = sum(

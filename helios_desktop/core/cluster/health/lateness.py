@@ -16,7 +16,13 @@ _NAP_NS: Final = 30 * NS
 
 
 def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> ClusterState:
-    """Return the state at the time of the next observation."""
+    """Return the state advanced to the next observation, with a record of any delay or sleep of the monitor itself.
+
+    Args:
+        state: The state before the observation.
+        now_ns: When the observation was received.
+        is_tick: Whether the observation is a tick.
+    """
     last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
     if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
         return state

@@ -15,10 +15,15 @@ ELECTION_NS: Final = 10 * NS
 
 
 class Leadership(Struct, frozen=True, gc=False):
-    """`leader` can be None although `exists` is True: not all followers name it (wire.md §4).
+    """Whether the cluster has a leader, and which.
 
-    exists:            False only if so many members have no leader that the rest cannot have one
-    gets_no_responses: a majority follows the leader, but its responses are lost, so that nothing can be committed
+    Attributes:
+        exists: False only if so many members have no leader that the rest cannot have one; None if unknown.
+        leader: The leader's id. It can be None although `exists` is True, because not all followers name their leader
+            (wire.md §4).
+        term: The leader's term, if known.
+        gets_no_responses: A majority follows the leader, but their responses are lost, so that nothing can be
+            committed.
     """
 
     exists: bool | None = None
@@ -142,7 +147,7 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
 def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
     """Return the leader of a term by earlier reports, since a term has only one; None if it no longer leads.
 
-    reported_ns: when a follower last reported that the term continues
+    `reported_ns` is when a follower last reported that the term continues.
     """
     last = next(reversed(evidence.state.leaderships), None)
     if last is None or last.term != term or last.leader in evidence.valid:
@@ -182,7 +187,10 @@ def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
 
 
 def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
-    """Return whether the member has been a follower in one term for longer than an election timeout."""
+    """Return whether the member has been a follower in one term for at least `timeout_ns`, an election timeout.
+
+    The observer must have reported a role or a term, as all in `Evidence.valid` have.
+    """
     report = observer.report
     since_ns = max(known.at_ns for known in (report.role, report.term) if known is not None)
     return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= timeout_ns

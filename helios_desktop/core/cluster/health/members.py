@@ -54,11 +54,19 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
 def after_member_list(
     state: ClusterState, before: ObserverState, after: ObserverState
 ) -> tuple[ClusterState, list[PeerChange]]:
-    """Apply the list of an observer. Returns the changes that no push has reported.
+    """Update the known members from the member list of one observer.
 
     The leader's list replaces the known members. From others only a difference to their own last list counts, because
     they may lag behind. A change also needs a difference in the observer's own list: a new leader that never knew a
     member, because only its predecessor applied the change, has not removed it (wire.md §4).
+
+    Args:
+        state: The state with the members known so far.
+        before: The observer with its previous list.
+        after: The observer with its new list.
+
+    Returns:
+        The new state, and the changes that no push has reported.
     """
     listed, earlier = _listed(after), _listed(before) if before.node == after.node else None
     if listed is None:

@@ -21,7 +21,13 @@ _UPTIME_DUE_NS: Final = 20_000_000_000
 def collect_nodes(
     evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]
 ) -> Mapping[str, NodeState]:
-    """Return the figures of each member. What did not change stays the same object."""
+    """Return the figures of each member, by id. What did not change stays the same object.
+
+    Args:
+        evidence: The valid reports.
+        leader: The current leader. With None, lags and latencies are unknown.
+        members: The health of each member, by id. A lost member does not keep its last known lag.
+    """
     state, nodes = evidence.state, {}
     observers = observers_by_node(state.observers.values())
     of_leader = evidence.valid[leader].report if leader is not None and leader in evidence.valid else MemberReport()

@@ -33,7 +33,7 @@ _STARTUP_NS: Final = 15 * NS  # our choice: a new process opens its data and tak
 
 
 def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
-    """Apply the observer's new status."""
+    """Return the history with the writes that the observer's new status shows; `history` itself if there are none."""
     known, statuses = observer.report.status, observer.report.statuses
     progress = None if known is None else known.value.progress
     if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
@@ -63,9 +63,13 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 def update_outages(
     evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
 ) -> tuple[Outage, ...]:
-    """Begin, extend or end an outage.
+    """Begin, extend or end an outage, and return the new `ClusterState.outages`.
 
-    `is_elected`: an election has just ended, so there was an outage, however short.
+    Args:
+        evidence: The valid reports, and the state with the outages so far.
+        leadership: The result of `find_leadership`.
+        verdict: The result of `judge_writes`.
+        is_elected: An election has just ended, so there was an outage, however short.
     """
     outages = _with_restarts(evidence, _after_blindness(evidence))
     is_local = verdict.name == "blocked_here"
@@ -334,7 +338,7 @@ def _shows_pause_of_all(evidence: Evidence, rise: Rise) -> bool:
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
-    """Remember until when the leader is proved to have had a majority."""
+    """Return `history` with `led_ns` raised to the last time at which `evidence` proves a majority for `leader`."""
     status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
     if status is None:
         return history
@@ -345,7 +349,10 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
 
 
 def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: int) -> WriteHistory:
-    """Remember since when writes have been slow, at least now and then."""
+    """Return `history` with its period of slow writes extended to `now_ns` if `verdict` says that they are slow.
+
+    The period is forgotten after ten minutes without slow writes.
+    """
     if verdict.writes is Writes.SLOW:
         return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)
     is_over = history.slow_ns and now_ns - history.slow_ns > _SLOWNESS_KEPT_NS

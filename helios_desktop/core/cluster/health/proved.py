@@ -23,7 +23,11 @@ _MAX_OVERLAPPING: Final = 100
 
 
 def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
-    """Return the answers of `leader.py`, `reachability.py` and `writes.py`."""
+    """Judge a cluster that is known from logs, in place of `find_leadership`, `assess_members` and `judge_writes`.
+
+    Returns:
+        The leadership, the health of each member by id, and whether writes are stopped.
+    """
     conditions = [condition for of_cause in evidence.conditions.values() for condition in of_cause]
     losses = {node: condition for condition in conditions if condition.is_lost for node in condition.nodes}
     outages = [condition.outage for condition in conditions if condition.outage is not None]
@@ -113,5 +117,5 @@ def _present_outages(evidence: Evidence) -> Iterator[Outage]:
 
 
 def outage_key(outage: Outage) -> tuple[object, ...]:
-    """Return what stays the same while an outage lasts."""
+    """Return a hashable key that identifies an outage while the outage is extended or ended."""
     return outage.began_ns, outage.is_refused

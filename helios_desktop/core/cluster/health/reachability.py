@@ -14,7 +14,10 @@ from helios_desktop.core.model.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
-    """Return the state of each member, without its label."""
+    """Return the role and the reachability of each member, by id. The labels are added later, from the findings.
+
+    Unlike `assess_member`, this keeps a member lost until a report shows that it is back, or no such report can arrive.
+    """
     found = {node: assess_member(node, evidence, leadership) for node in evidence.state.members}
     members = {node: _keep_lost(member, evidence) for node, member in found.items()}
     lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}

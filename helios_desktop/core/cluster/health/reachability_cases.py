@@ -34,11 +34,14 @@ _LEVELS: Final = {Reachability.REACHABLE: Health.HEALTHY, Reachability.UNKNOWN: 
 class _Member:
     """What the cases read about one member.
 
-    observer: its own server, if the monitor knows that; valid: the same, if its report is current
-    own:      the last report of that server
-    role:     the role that it reports. Only the leader of the cluster is called leader
-    witness:  the member whose report shows whether it responds; contact: what that reports
-    last_ns:  when the monitor last got a message from it; None if it never did
+    Attributes:
+        observer: The member's own server, if the monitor knows it.
+        valid: `observer` if its report is current, otherwise None.
+        own: The last report of that server.
+        role: The role that the member reports. Only the leader of the cluster is called leader.
+        witness: The peer whose report shows whether the member responds; "" for none.
+        contact: What the witness reports about the member.
+        last_ns: When the monitor last got a message from the member; None if it never did.
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership) -> None:
@@ -71,7 +74,13 @@ class _Member:
 
 
 def assess_member(node: str, evidence: Evidence, leadership: Leadership) -> MemberHealth:
-    """Return the state of a member by the first case that applies."""
+    """Return the role and the reachability of one member, as the current reports show them.
+
+    Args:
+        node: A key of `evidence.state.members`.
+        evidence: The valid reports.
+        leadership: The result of `find_leadership`.
+    """
     member = _Member(node, evidence, leadership)
     found = next(found for case in _CASES if (found := case(member)) is not None)
     if found.since_ns is None:
@@ -429,7 +438,9 @@ _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
 def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
     """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
 
-    lost: when each was last shown to be lost
+    Args:
+        lost: By member id, the time (ns) at which the member was last shown to be lost.
+        evidence: The valid reports.
     """
     voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
     if not (voters and rises and rises[-1].at_ns > max(lost.values())):

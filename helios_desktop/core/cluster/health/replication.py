@@ -27,13 +27,20 @@ class LinkHealth(StrEnum):
 
 
 class Link(Struct, frozen=True, gc=False):
-    """The replication from the leader `source` to `target`.
+    """The replication from the leader to one member. None means unknown; all `*_ns` are times, not durations.
 
-    reason:   why the link is not healthy, as a phrase; "" if it is
-    lag:      committed entries that the target is missing; lag_ns: when that was reported
-    latency:  round trips from the source; latency_ns: when they were reported
-    index:    how far the target's log is known to match; index_ns: when that was reported
-    reachability_ns: when it was reported whether the target responds
+    Attributes:
+        source: The leader's id.
+        target: The member's id.
+        health: How well entries are replicated.
+        reason: Why the link is not healthy, as a phrase; "" if it is.
+        lag: How many committed entries the target is missing.
+        lag_ns: When `lag` was reported.
+        latency: The round trips from the leader to the target.
+        latency_ns: When `latency` was reported.
+        index: The leader's match index for the target, or else the target's own commit index.
+        index_ns: When `index` was reported.
+        reachability_ns: When it was reported whether the target responds.
     """
 
     source: str

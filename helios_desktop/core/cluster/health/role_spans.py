@@ -26,7 +26,14 @@ def update_role_spans(
 ) -> Mapping[str, Spans]:
     """Begin a new span for each member whose role, term or reachability changed, and end those of removed members.
 
-    Returns `spans` itself if nothing changed.
+    Args:
+        spans: The spans so far by member id, oldest first.
+        health: The new view, with the role and the reachability of each member.
+        nodes: The figures of each member, for its term.
+        now_ns: When the new spans begin.
+
+    Returns:
+        The new `ClusterState.role_spans`; `spans` itself if nothing changed.
     """
     updated = dict(spans)
     for name, member in health.members.items():
@@ -54,7 +61,7 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
 
 
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
-    """Move the spans of a member to its new name, after those of a removed member that had this name."""
+    """Return `spans` with the history of `old` moved to the name `new`, after any earlier history of that name."""
     if old not in spans:
         return spans
     earlier = (span for span in spans.get(new, ()) if span.since_ns < spans[old][0].since_ns)

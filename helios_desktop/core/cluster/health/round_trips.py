@@ -29,7 +29,16 @@ _MIN_LOSSY: Final = 4
 
 
 class Interval(NamedTuple):
-    """The requests to one follower between two reports. `typical_ms` is 0 if it is unknown."""
+    """The leader's requests to one follower between two reports.
+
+    Attributes:
+        since_ns: The time of the earlier report.
+        at_ns: The time of the later report.
+        answered: How many requests were answered in between.
+        failed: How many requests failed in between.
+        typical_ms: The typical round trip of the last hundred requests; 0 if unknown.
+        is_slow: Whether `typical_ms` counts as slow for this link.
+    """
 
     since_ns: int
     at_ns: int
@@ -48,7 +57,16 @@ Links = Mapping[str, Sequence[Interval]]
 
 
 def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]) -> Links:
-    """Return the last intervals of each follower that is not lost, oldest first. Empty if the leader reports none."""
+    """Return the recent request statistics of the leader's links.
+
+    Args:
+        evidence: The valid reports.
+        leader: The current leader, if known.
+        members: The health of each member, by id. Lost members are left out.
+
+    Returns:
+        The intervals by follower id, oldest first. Empty without a leader that reports its requests.
+    """
     report = evidence.valid[leader].report if leader in evidence.valid else None
     if leader is None or report is None or report.contacts is None or report.role is None:
         return {}
@@ -82,7 +100,7 @@ def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 
 
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
-    """Return whether the last round trips were faster, and the median is no longer that from before an absence."""
+    """Return whether the last round trips were below `below_ms`, with enough responses for a current median."""
     is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
     return is_current and all(0 < interval.typical_ms < below_ms for interval in intervals[-_MIN_SLOW:])
 

@@ -92,7 +92,7 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def lately(evidence: Evidence, node: str) -> list[Measurement]:
-    """Return the measurements of the time in which a write succeeds or fails, and the metrics show that."""
+    """Return the member's measurements of the last request timeout plus the delay of metrics, oldest first."""
     since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
@@ -105,7 +105,7 @@ def has_slow_syncs(evidence: Evidence, node: str) -> bool:
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
-    """Return whether the writes of a member's clients that wait need over a second, and do not get fewer."""
+    """Return whether the member's pending writes amount to a second of work or more, and are not decreasing."""
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
@@ -136,7 +136,7 @@ def slow_wait_s(evidence: Evidence) -> float:
 
 
 def twice(evidence: Evidence, node: str, field: str) -> bool:
-    """Return whether a field is above 0 in both of the member's last two measurements."""
+    """Return whether the `Measurement` attribute named `field` is above 0 in the last two measurements of `node`."""
     last = evidence.measurements(node)[-2:]
     return len(last) == 2 and all(getattr(measurement, field) for measurement in last)
 
@@ -154,7 +154,10 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
 
 def why_blocked(evidence: Evidence, node: str) -> str:
-    """Return why the member can apply no write, as a phrase; "" if nothing shows that."""
+    """Return why the member can apply no write, as a phrase; "" if nothing shows that.
+
+    The phrase follows the member's name, as in `has no leader`. `node` must be in `evidence.observers`.
+    """
     observer, statuses = evidence.observers[node], statuses_of(evidence, node)
     blocked_ns = evidence.paced(BLOCKED_NS)
     if is_reported_stopped(observer):

@@ -11,6 +11,11 @@ def find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
     A member that reaches no majority may be the one that is cut off. So its report counts only for a peer that is lost
     already, or does not report to the monitor either, or if the answers that it gets tell the two cases apart.
+
+    Args:
+        node: The member in question.
+        evidence: The valid reports.
+        leadership: The result of `find_leadership`.
     """
     if leadership.leader in evidence.valid:
         return "" if leadership.gets_no_responses else leadership.leader

@@ -41,9 +41,12 @@ _UNKNOWN: Final = "It is unknown whether writes work."
 class WriteVerdict(Struct, frozen=True, gc=False):
     """Whether writes work, and why not.
 
-    name:     the row of `_VERDICTS` that holds
-    blocked:  the members that can apply no write, each with a phrase such as `has no leader`
-    troubled: if writes are slow: the members that take part, but whose clients' writes wait or fail
+    Attributes:
+        name: The row of `_VERDICTS` that holds, such as "no_quorum".
+        writes: The state of writes.
+        text: The verdict as a sentence for the user.
+        blocked: The members that can apply no write, each with a phrase such as `has no leader`.
+        troubled: If writes are slow: the members that take part, but whose clients' writes wait or fail.
     """
 
     name: str = "unknown"
@@ -66,10 +69,11 @@ class WriteVerdict(Struct, frozen=True, gc=False):
 class _Facts:
     """What is known about writes at one time.
 
-    quiet_ns:   the time since the last write was seen
-    active:     the members that report, take part and do not lack a leader
-    responding: the voters that send a status or metrics
-    claimants:  the members that report that they lead
+    Attributes:
+        quiet_ns: The time since the last write was seen.
+        active: The members that report, take part and do not lack a leader.
+        responding: The voters that send a status or metrics.
+        claimants: The members that report that they lead.
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> None:
@@ -335,7 +339,13 @@ _VERDICTS: Final = (
 
 
 def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> WriteVerdict:
-    """Return the first verdict that the evidence proves."""
+    """Decide whether writes work, are slow, stopped or idle, or whether that is unknown.
+
+    Args:
+        evidence: The valid reports.
+        leadership: The result of `find_leadership`.
+        members: The result of `assess_members`.
+    """
     facts = _Facts(evidence, leadership, members)
     row = next(row for row in _VERDICTS if row.holds(facts))
     text = (row.text or _TEXTS[row.writes]).format(quiet=facts.quiet_text, age=age_text(facts.quiet_ns))

@@ -49,10 +49,14 @@ class Facet(NamedTuple):
 
 
 class EventLog:
-    """The last `capacity` events, `first` to `end` - 1, as far as they fit into the memory budget (`KeptEvents`).
+    """The latest events, numbered `first` to `end` - 1, as far as they fit into the memory budget (`KeptEvents`).
 
-    The time and the facet of an event that did not fit are still in `columns`.
-    Their numbers begin at `start` and are never reused. If the events are recorded, the journal has the same numbers.
+    The time and the facet of an event that did not fit are still in `columns`. Numbers are never reused. If the events
+    are recorded, the journal has the same numbers.
+
+    Args:
+        capacity: The maximum number of events that are kept.
+        start: The number of the first event.
     """
 
     def __init__(self, capacity: int = DEFAULT_CAPACITY, start: int = 0) -> None:
@@ -106,7 +110,8 @@ class EventLog:
     def extend(self, events: Iterable[Event]) -> Sequence[int]:
         """Append events, and drop the oldest ones if necessary. An event that completes an earlier one replaces it.
 
-        Returns the number of each event; `NOT_KEPT` if it completes an event that was dropped, and is dropped as well.
+        Returns:
+            The number of each event. An event that completes a dropped event is dropped as well, and gets `NOT_KEPT`.
         """
         return [self._append(event) for event in events]
 
@@ -137,7 +142,15 @@ class EventLog:
         return self._facets
 
     def columns(self, since: int, until: int | None = None) -> tuple[Int64s, Codes]:
-        """Return copies of the times (ns) and facet codes of the events in [since, until), oldest first."""
+        """Return the times and the facets of a range of events, oldest first.
+
+        Args:
+            since: The first event number. A number below `first` counts as `first`.
+            until: The event number at which to stop, exclusive; None for `end`.
+
+        Returns:
+            Two new arrays of equal length: each event's `at_ns`, and its index into `facets`.
+        """
         start, stop = max(since, self.first), min(self._end, self._end if until is None else until)
         if start >= stop:
             return np.empty(0, dtype=np.int64), np.empty(0, dtype=np.uint16)
@@ -145,10 +158,17 @@ class EventLog:
         return self._at_ns[slots], self._codes[slots]
 
     def select(self, event_filter: EventFilter, since: int, until: int | None = None) -> list[int]:
-        """Return the numbers of the kept events that match in [since, until), oldest first.
+        """Return the numbers of the kept events that match a filter, oldest first.
 
-        Raises `PatternError` if the filter's pattern is invalid. A search for text is slow, so the window calls this
-        with one short range after the other.
+        A search for text is slow, so the window calls this with one short range after the other.
+
+        Args:
+            event_filter: What the events must match.
+            since: The first event number to check.
+            until: The event number at which to stop, exclusive; None for `end`.
+
+        Raises:
+            PatternError: The filter's pattern is invalid.
         """
         start, stop = max(since, self.first), self._end if until is None else min(self._end, until)
         if start >= stop:
@@ -213,11 +233,14 @@ class RelatedEvent(Struct, frozen=True, gc=False):
 
 
 def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[RelatedEvent, ...]:
-    """Return the `MAX_RELATED` most relevant of `others`, by time: preferably related, then severe, then near ones.
+    """Select the events that are most relevant to an event: related ones first, then severe ones, then near ones.
 
-    Of events that one gateway repeats, only the nearest is returned.
+    Args:
+        event: The event being inspected.
+        others: The candidates as (number, event), without `event` itself.
 
-    others: numbers and events, without the event itself
+    Returns:
+        At most `MAX_RELATED` events, oldest first. Of events that one gateway repeats, only one is returned.
     """
     found = [RelatedEvent(number, other, relation(event, other)) for number, other in others]
     distinct: dict[tuple[str, str, str], RelatedEvent] = {}
@@ -230,7 +253,11 @@ def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Rel
 
 
 def related_events(log: EventLog, number: int) -> tuple[RelatedEvent, ...]:
-    """Return the related events of an event in the log. Raises IndexError if it is not there."""
+    """Return the `most_related` notable events within `AROUND_NS` of the event with this number, oldest first.
+
+    Raises:
+        IndexError: The log does not have the event.
+    """
     event = log[number]
     within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
     first = max(log.first, number - _MAX_NUMBERS_BACK)

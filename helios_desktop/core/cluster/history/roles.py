@@ -29,10 +29,17 @@ class RoleInterval(Struct, frozen=True, gc=False):
 
 
 class LeadershipInterval(Struct, frozen=True, gc=False):
-    """`leader` was leader in `term`. If `leader` is None, there was none, or it is unknown (`is_known` False).
+    """A period with one leader, without a leader, or with an unknown leader.
 
-    outage:   if there was none: the outage of which this is the certain part. Its `text` is the duration to show
-    is_blind: it is unknown because no server sent a status
+    Attributes:
+        leader: None if there was no leader, or the leader is unknown.
+        term: The leader's term, if known.
+        since_ns: The start, since the Unix epoch.
+        until_ns: The end; the time of the state if the period lasts.
+        is_known: False if it is unknown whether there was a leader, or which.
+        outage: If there was no leader, the outage of which this is the certain part. Its `text` is the duration to
+            show.
+        is_blind: The leader is unknown because no server sent a status.
     """
 
     leader: str | None
@@ -124,6 +131,6 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
 
 
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return how long the leader was unknown in that period, because no server sent a status."""
+    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status."""
     blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
     return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)

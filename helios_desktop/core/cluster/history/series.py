@@ -87,15 +87,17 @@ _VALID_S: Final[Mapping[SeriesKind, float]] = {
 class SeriesKey(Struct, frozen=True, order=True):
     """What a series shows.
 
-    kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
-              "lag" in entries, and "term" is the highest one known. "gauge" and "counter" are custom metrics as
-              reported; graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the
-              `RANGE_STATS` in milliseconds, from a server without percentiles; "interval mean" is added while
-              "avg" is proved to be a total. "mean" is `Metric.mean` of a histogram. For "held", see `held`
-    name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
-    stat:     "value" if there is only one
-    observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
-    rpc:      for a peer, "" for AppendEntries, another kind, or `ALL_RPCS` while only the mix of all kinds is known
+    Attributes:
+        kind: "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
+            "lag" in entries, and "term" is the highest one known. "gauge" and "counter" are custom metrics as reported;
+            graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the `RANGE_STATS`
+            in milliseconds, from a server without percentiles; "interval mean" is added while "avg" is proved to be a
+            total. "mean" is `Metric.mean` of a histogram. For "held", see `held`.
+        name: The kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or "".
+        stat: The statistic, such as "p99"; "value" if there is only one.
+        observer: The server that reported the values; "" if they come from the cluster's leader, whichever node that
+            was.
+        rpc: For a peer, "" for AppendEntries, another kind, or `ALL_RPCS` while only the mix of all kinds is known.
     """
 
     kind: SeriesKind
@@ -106,7 +108,7 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def held(self) -> "SeriesKey":
-        """The series of the times at which this one only repeats its last value, so that its line continues."""
+        """The key of the series of the times at which this series only repeats its last value to continue its line."""
         return SeriesKey("held", self.kind, "value", self.observer)
 
     @property
@@ -132,9 +134,15 @@ class Sampled(Protocol):
 
 
 class SeriesTail(Struct, frozen=True, gc=False):
-    """The latest samples of a series as little-endian floats.
+    """The latest samples of a series, as a checkpoint stores them.
 
-    period_s, origin: as of the last sample; they decide whether the next sample begins a new segment
+    Attributes:
+        times: Seconds since the Unix epoch as little-endian 64-bit floats, oldest first.
+        values: One value per time, in the same encoding.
+        breaks_s: The times of the samples that come after a gap.
+        period_s: The usual time between two samples. With `origin`, it decides whether the next sample begins a new
+            segment.
+        origin: What reported the last sample.
     """
 
     times: bytes
@@ -144,9 +152,14 @@ class SeriesTail(Struct, frozen=True, gc=False):
     origin: str
 
     def split(self, time_s: float, known: "SeriesTail | None") -> "tuple[SeriesTail, SeriesTail]":
-        """Return the samples before `time_s`, and those after it. Those at `time_s` are before it if `known` has them.
+        """Return the samples before `time_s`, and the remaining samples.
 
-        Raises ValueError if the bytes are not floats.
+        Args:
+            time_s: Seconds since the Unix epoch.
+            known: As many samples at exactly `time_s` as this tail has go into the first part; with None, none do.
+
+        Raises:
+            ValueError: The bytes are not floats.
         """
         times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
         count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED_DTYPE) == time_s))
@@ -174,9 +187,17 @@ class SeriesTail(Struct, frozen=True, gc=False):
 
 
 def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array, list[float]]:
-    """Return times, values and breaks of successive tails; with a `limit`, of only so many samples at their end.
+    """Concatenate successive tails of one series.
 
-    Raises ValueError if there is no sample, or if a value or the order of the times is not valid.
+    Args:
+        tails: The tails, oldest first.
+        limit: Keep only this many of the newest samples; 0 keeps all.
+
+    Returns:
+        The times in seconds since the Unix epoch, the values, and all `breaks_s` regardless of `limit`.
+
+    Raises:
+        ValueError: There is no sample, or a value or the order of the times is invalid.
     """
     times = np.frombuffer(b"".join([tail.times for tail in tails]), _STORED_DTYPE)[-limit:]
     values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-limit:]
@@ -247,7 +268,7 @@ class Series:
         return np.array(self._breaks_s)
 
     def tail(self, since_version: int) -> SeriesTail:
-        """Return the samples since that version, as far as they are kept."""
+        """Return the samples added since `version` was `since_version`, as far as they are kept; 0 returns all."""
         count = min(self.version - since_version, self._count)
         times = self.times_s[self._count - count :]
         breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
@@ -264,7 +285,8 @@ class Series:
     def of_tails(cls, tails: Sequence[SeriesTail]) -> "Series":
         """Return the series that consists of `tails`, which are in order and not empty.
 
-        Raises ValueError if a value or the order of the times is not valid.
+        Raises:
+            ValueError: A value or the order of the times is invalid.
         """
         series = cls()
         times, values, breaks_s = arrays_of(tails, CAPACITY)
@@ -280,8 +302,12 @@ class Series:
     def append(self, time_s: float, value: float, *, origin: str, is_after_gap: bool, valid_s: float = 0) -> None:
         """Add a sample. It begins a new segment after a gap, after three missed periods, or if `origin` changes.
 
-        origin:  what reported the value
-        valid_s: a pause up to this length is no gap, for values that are known to be rare
+        Args:
+            time_s: Seconds since the Unix epoch. A sample older than the last one is ignored.
+            value: The sample is ignored if this is NaN, infinite or too large to plot.
+            origin: What reported the value.
+            is_after_gap: Data is known to be missing since the last sample.
+            valid_s: A pause up to this length is no gap, for values that are known to be rare.
         """
         passed_s = time_s - self.last_s
         # Not `passed_s < 0`, because every comparison with NaN is false.
@@ -383,7 +409,7 @@ class SeriesStore:
             series.drop_before(time_s)
 
     def add(self, before: ClusterState, after: ClusterState, observation: Observation) -> None:
-        """Add the samples that follow from the step of the fold from `before` to `after`."""
+        """Add the samples of one step of the fold, in which `observation` turned the state `before` into `after`."""
         if after.term != before.term:
             self._add_term(after, observation.received_ns)
         if after.nodes is not before.nodes:
@@ -550,7 +576,7 @@ class SeriesStore:
     ) -> None:
         """Add a value that one gateway reported; without `observer`, one of the merged view.
 
-        source: who measured it, if that can change
+        `source` names who measured the value, if that can change.
         """
         off_ns = _last_off_ns(state, TOPICS.get(key.kind))
         if off_ns == math.inf:
@@ -705,16 +731,33 @@ def versions(store: SeriesStore) -> Versions:
 
 
 def new_samples(store: SeriesStore, since: Versions) -> bytes:
-    """Return the samples that were added since these versions, as far as they are kept."""
+    """Encode the samples added since an earlier call of `versions`, as far as they are kept.
+
+    Args:
+        store: The cluster's series.
+        since: The result of `versions`; an empty mapping selects all samples.
+
+    Returns:
+        MessagePack bytes for `restore_series` or `decode_samples`.
+    """
     return _encode(
         [(key, series.tail(since.get(key, 0))) for key, series in store.items() if series.version > since.get(key, 0)]
     )
 
 
 def split_samples(samples: bytes, at_ns: int, known: bytes = b"") -> tuple[bytes, bytes]:
-    """Return the samples before `at_ns`, and those after it. Those at `at_ns` are before it if `known` has them.
+    """Split encoded samples at a time.
 
-    Raises `SamplesError`.
+    Args:
+        samples: Bytes from `new_samples`.
+        at_ns: The time, since the Unix epoch.
+        known: Encoded samples. A sample at exactly `at_ns` goes into the first part only if it is among them.
+
+    Returns:
+        The earlier and the later samples, in the same encoding.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
     """
     try:
         known_tails = dict(_decode(known)) if known else {}
@@ -726,9 +769,12 @@ def split_samples(samples: bytes, at_ns: int, known: bytes = b"") -> tuple[bytes
 
 
 def longest_samples(samples: bytes, others: bytes) -> bytes:
-    """Return the longer one of two series that end at the same time, for each key. Raises `SamplesError`.
+    """Merge two results of `new_samples` that end at the same time, keeping the longer series for each key.
 
-    If both are equally long, the one in `samples` is returned.
+    Of two equally long series, the one in `samples` is kept.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
     """
     try:
         longest = dict(_decode(samples))
@@ -740,9 +786,15 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
 
 
 def decode_samples(samples: bytes, *, is_after_gap: bool = False, only_extremes: bool = False) -> _Samples:
-    """Return the samples of a checkpoint. Raises `SamplesError`.
+    """Return the samples of a checkpoint as one (key, tail) pair per series.
 
-    is_after_gap: no line connects them to earlier samples
+    Args:
+        samples: Bytes from `new_samples`.
+        is_after_gap: Mark a gap before the first sample, so that no line connects it to earlier samples.
+        only_extremes: Keep only the lowest and the highest sample of each series.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
     """
     try:
         tails = [(key, tail.with_leading_gap() if is_after_gap else tail) for key, tail in _decode(samples)]
@@ -754,13 +806,21 @@ def decode_samples(samples: bytes, *, is_after_gap: bool = False, only_extremes:
 def with_leading_gap(samples: bytes) -> bytes:
     """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
 
-    Raises `SamplesError`.
+    Raises:
+        SamplesError: The bytes are not a result of `new_samples`.
     """
     return _encode(decode_samples(samples, is_after_gap=True))
 
 
 def restore_series(samples: Iterable[bytes]) -> SeriesStore:
-    """Return the series as they were at the last of several successive checkpoints. Raises `SamplesError`."""
+    """Return the series as they were at the last of several successive checkpoints.
+
+    Args:
+        samples: The `new_samples` of each checkpoint, oldest first.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded, or the samples are invalid or out of order.
+    """
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     try:
         for part in samples:

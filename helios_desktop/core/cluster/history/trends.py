@@ -17,7 +17,12 @@ _STEPS: Final = 10_000
 def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     """Estimate in how many seconds a lag will be zero, if it keeps shrinking as it did in the `TREND_S` before `at_s`.
 
-    Returns 0 without a lag, and None if it does not shrink or there are too few samples.
+    Args:
+        lag: A member's lag in entries.
+        at_s: Seconds since the Unix epoch. Later samples are ignored.
+
+    Returns:
+        The estimate; 0 without a lag; None if the lag does not shrink, or there are too few samples.
     """
     times = lag.times_s
     last = int(np.searchsorted(times, at_s, side="right"))
@@ -41,9 +46,14 @@ SUMMED_UP_S: Final = 7.5
 
 
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
-    """Return the longest part of a time in which samples are missing after the first one; 0 if none are.
+    """Return the length of the longest gap in the samples within a period; 0 if there is no gap.
 
-    times_s: sorted, in seconds since the epoch like the other two
+    A gap is longer than 5 s and than three usual intervals. The time before the first sample does not count.
+
+    Args:
+        times_s: The times of the samples, sorted, in seconds since the Unix epoch.
+        since_s: The start of the period, on the same scale.
+        until_s: The end of the period.
     """
     steps_s = np.diff(times_s)
     steps_s = steps_s[steps_s > 0]  # a downsampled series has its minimum and maximum at the same time

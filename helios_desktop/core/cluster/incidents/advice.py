@@ -31,7 +31,11 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
     Commands are for a POSIX shell. A command is left out if one of its values is unknown or unusual.
 
-    over_ns: when it ended, or was last seen; None while it lasts
+    Args:
+        incident: An open or a closed incident.
+        state: Supplies the addresses of the members, the votes and the kind of cluster.
+        time_text: Formats a time in nanoseconds since the Unix epoch.
+        over_ns: When the incident ended, or was last seen; None while it lasts.
     """
     faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
     by_cause: dict[str, list[Step]] = {}
@@ -82,7 +86,12 @@ def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bo
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the steps for the whole cluster, most useful first."""
+    """Return up to `MAX_STEPS` steps of advice for the whole cluster, most useful first.
+
+    Args:
+        state: The current state. If the health is unknown, advice about the connections takes precedence.
+        time_text: Formats a time in nanoseconds since the Unix epoch.
+    """
     is_unknown = state.health.level is Health.UNKNOWN
     found = (_proved_steps(state, time_text) or list(_connection_steps(state))) if is_unknown else []
     if found:
@@ -99,7 +108,13 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the steps for one member."""
+    """Return the advice for a member's faults in the open incidents, or else for a high lag; empty without either.
+
+    Args:
+        node: The member's id.
+        state: The current state.
+        time_text: Formats a time in nanoseconds since the Unix epoch.
+    """
     found: list[Step] = []
     for incident in state.open_incidents:
         if own := [fault for fault in incident.faults if fault.node == node]:
@@ -118,7 +133,7 @@ def _period(since_ns: int, over_ns: int | None) -> str:
 
 
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
-    """Yield how many members must come back, if that is not all of them."""
+    """Yield a step that says how many lost voters restore the quorum; nothing if none or all of them are needed."""
     votes = state.health.votes
     lost = [
         node

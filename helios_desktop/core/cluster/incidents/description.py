@@ -61,9 +61,14 @@ class TimelineMark(NamedTuple):
 
 
 class EvidenceLine(NamedTuple):
-    """What was observed. `source` names its raw `message`; they are "" and None if it follows from missing messages.
+    """One observation that supports the diagnosis of an incident.
 
-    quote: the beginning of the log line that shows it; "" for any other message
+    Attributes:
+        what: The time and the first sentence.
+        more: Further sentences, or "".
+        source: Where `message` comes from, such as a log file and line; "" without a message.
+        message: The raw message; None if the evidence is that messages are missing.
+        quote: The beginning of the log line; "" for any other message.
     """
 
     what: str
@@ -74,7 +79,7 @@ class EvidenceLine(NamedTuple):
 
     @property
     def citation(self) -> str:
-        """That line after its file and number; "" for any other message."""
+        """The quoted log line after its file and line number; "" for any other message."""
         return f"{self.source}: {self.quote}" if self.quote else ""
 
 
@@ -82,16 +87,22 @@ class EvidenceLine(NamedTuple):
 class IncidentDescription:
     """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
 
-    title:    what happened, without a full stop: `node1 had a slow disk`
-    duration: follows the title: `for 1 min 40 s`, or `(6 s so far)` while it lasts; "" if it has none
-    period:   when, and whether it is over: `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
-    span_ns:  its beginning, and its end or the last time at which it is known to have lasted
-    range_ns: what graphs show: three times as long, and at least a minute. It can reach into the future
-    why:      one or two sentences
-    impact:   what it meant for writes
-    marks:    oldest first
-    graphs:   the keys of the graphs, from cause to effect. A source may have no data for some
-    is_about_network: whether the links between the members help to understand it
+    Attributes:
+        incident: The latest known version of the incident.
+        title: What happened, without a full stop: `node1 had a slow disk`.
+        duration: Follows the title: `for 1 min 40 s`, or `(6 s so far)` while the incident lasts; "" for none.
+        period: The times and the status: `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
+        span_ns: The incident's start, and its end or the last time at which it is known to have lasted.
+        range_ns: The start and the end of the graphs: three times as long as `span_ns`, and at least a minute. The end
+            can be in the future.
+        why: The explanation in one or two sentences; "" if this version does not know the cause.
+        impact: The effect on writes.
+        marks: The incident's timeline, oldest first.
+        evidence: The most relevant observations, oldest first.
+        steps: What to do.
+        graphs: The keys of the graphs, from cause to effect. A source may have no data for some.
+        is_about_network: Whether the links between the members help to understand the incident.
+        zone: The time zone of the times in the texts.
     """
 
     incident: Incident
@@ -111,7 +122,7 @@ class IncidentDescription:
 
     @property
     def text(self) -> str:
-        """All of it as plain text, for a chat or a ticket."""
+        """The whole description as plain text, for a chat or a ticket."""
         sections = {
             "Impact on writes": [_joined(*self.impact)],
             "Timeline": [f"{time_text(at_ns, self.zone)} {_joined(what, more)}" for at_ns, what, more in self.marks],
@@ -134,9 +145,12 @@ def describe_incident(
 ) -> IncidentDescription:
     """Return the description of an incident. This reads no file, and is fast.
 
-    incident: from any of its events, best the last one. If `state` has a later version, that is used
-    state:    the present one, or any other that knows the addresses of the members
-    last_ns:  if its end was not recorded: when it was last found, as in `IncidentRow`
+    Args:
+        incident: The body of any of the incident's events, preferably the last. If `state` has a later version, that
+            version is used.
+        state: The current state, or any other that knows the addresses of the members.
+        zone: The time zone for the times in the texts.
+        last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
     """
     lasting = next(
         (other_incident for other_incident in state.open_incidents if other_incident.key == incident.key), None

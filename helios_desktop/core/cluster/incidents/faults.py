@@ -27,7 +27,7 @@ _ENDINGS: Final = (Ending.EXPIRED, Ending.REMOVED, Ending.RESTARTED, Ending.RECO
 
 
 def runs(spans: Iterable[Span]) -> list[list[Span]]:
-    """Split spans wherever there is a pause between them, oldest first."""
+    """Sort spans by their start, and split them into groups at each pause of more than `JOIN_NS`."""
     found: list[list[Span]] = []
     end_ns = 0
     for span in sorted(spans, key=lambda span: span.since_ns):
@@ -39,7 +39,7 @@ def runs(spans: Iterable[Span]) -> list[list[Span]]:
 
 
 def covered_ns(periods: Iterable[tuple[int, int]]) -> int:
-    """Return how much time lies in at least one of the periods."""
+    """Return the length of the union of the periods, each a (since_ns, until_ns) pair, in any order."""
     total_ns = end_ns = 0
     for since_ns, until_ns in sorted(periods):
         total_ns += max(0, until_ns - max(since_ns, end_ns))
@@ -74,7 +74,9 @@ class _Candidate:
 def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
     """Return at least one fault, in the order in which they began. An effect is a fault if no cause accounts for it.
 
-    is_exact: the source has proved each span, so that even the shortest counts
+    Args:
+        spans: The spans of one incident: at least one, and all with a cause in `RULES`.
+        is_exact: The source has proved each span, so that even the shortest counts.
     """
     candidates = list(_candidates(spans))
     causes = [found for found in candidates if found.rule.scope is not Scope.EFFECT]

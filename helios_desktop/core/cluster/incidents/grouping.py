@@ -36,7 +36,17 @@ _MANY_PARTS: Final = 32
 def update_incidents(
     state: ClusterState, facts: Facts, findings: Sequence[Finding], observation: Observation
 ) -> tuple[ClusterState, list[Event]]:
-    """Return the state with its incidents, and the events of the incidents that began, changed or ended."""
+    """Open, extend and close incidents. Call this once per tick.
+
+    Args:
+        state: The state with the view of this tick.
+        facts: The input of the rules.
+        findings: What the rules have found, before `Rule.merge`.
+        observation: The tick.
+
+    Returns:
+        The new state, and the events of the incidents that began, changed or ended.
+    """
     if not (findings or state.open_incidents or state.recent_findings):
         return state, []
     tick = Tick(facts, findings)
@@ -57,7 +67,11 @@ def update_incidents(
 
 
 def refresh_outages(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
-    """Update the outages of the open incidents between two ticks, so that no row contradicts the headline."""
+    """Update the outages of the open incidents between two ticks, so that no row contradicts the headline.
+
+    Returns:
+        The new state, and the events of the incidents that changed.
+    """
     incidents = tuple(_with_present_outages(incident, state) for incident in state.open_incidents)
     return replace(state, open_incidents=incidents), list(_changes(state.open_incidents, incidents, observation))
 

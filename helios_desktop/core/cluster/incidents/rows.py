@@ -22,15 +22,19 @@ END_UNKNOWN: Final = "end unknown"
 class IncidentRow(Struct, frozen=True, kw_only=True):
     """What a list says about an incident.
 
-    incident:    closed also if its trouble was over when its run ended
-    last_ns:     the present if the incident `is_open`; otherwise when it was last observed
-    duration_ns: how long the incident lasted at least
-    duration:    `20 s`; `> 20 s` if it can have been longer; `≈ 20 s` if it may continue; "" if it has none
-    state:       `ongoing`, `recovering` or `end unknown`; "" if the incident is over
-    what:        a sentence about the faults and the new leader
-    writes:      a sentence about the effect on writes; "" if there is nothing to say
-    sentence:    `what` with the longest outage, where there is room for only one text
-    summary:     the same with the durations of the faults, and worded like the summary of an event
+    Attributes:
+        incident: The incident. It is also marked as closed if its trouble was over when its run ended.
+        severity: The incident's severity.
+        at_ns: When the incident began, since the Unix epoch.
+        last_ns: The present if the incident `is_open`; otherwise when it was last observed.
+        is_open: Whether a monitor still tracks the incident.
+        duration_ns: How long the incident lasted at least.
+        duration: `20 s`; `> 20 s` if it can have been longer; `≈ 20 s` if it may continue; "" if it has none.
+        state: `ongoing`, `recovering` or `end unknown`; "" if the incident is over.
+        what: A sentence about the faults and the new leader.
+        writes: A sentence about the effect on writes; "" if there is nothing to say.
+        sentence: `what` with the longest outage, where there is room for only one text.
+        summary: `sentence` with the durations of the faults, worded like the summary of an event.
     """
 
     incident: Incident
@@ -48,7 +52,13 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
 
 
 def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> IncidentRow:
-    """Return the row of an incident. Unless a monitor still has it open, it has ended with its run at `last_ns`."""
+    """Return the texts and times with which a list shows an incident.
+
+    Args:
+        incident: The latest known version of the incident.
+        last_ns: The current time if `is_open`; otherwise when the incident was last observed.
+        is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is cut off at `last_ns`.
+    """
     is_open, is_over = is_open and not incident.is_closed, incident.over_ns is not None
     if is_open:
         shown, until_ns = incident, incident.over_ns or last_ns
@@ -110,7 +120,7 @@ def _other_effect(incident: Incident) -> str:
 
 
 def can_affect_writes(incident: Incident) -> bool:
-    """Return whether a sentence about writes adds something to the title."""
+    """Return whether a fault of the incident has `Scope.CAUSE`, so that a sentence about writes adds to the title."""
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 
@@ -130,7 +140,13 @@ def _observed_ns(incident: Incident) -> int | None:
 
 
 def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) -> list[IncidentRow]:
-    """Return one row per incident. `later` are `final_rows` or `open_rows`, which know more than the last event."""
+    """Return one row per incident, in the order of first appearance.
+
+    Args:
+        events: Events of any type, oldest first. The last event of each incident is used.
+        later: `final_rows` or `open_rows`, which know more than the last event. Such a row wins unless the incident had
+            been resolved.
+    """
     last = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
     ends_ns = {key: incident.until_ns for key, (incident, _at_ns) in last.items()}
     rows = {key: incident_row(*known) for key, known in last.items()}

@@ -29,8 +29,14 @@ _SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Sever
 class Tick:
     """What the rules have found at one tick.
 
-    spans:  a new span for each finding and member, by its key; causes come before effects
-    is_exact: the source reports each change at its true time, so that nothing happens between two ticks
+    Args:
+        facts: The input of the rules.
+        findings: The results of `Rule.find`, in the order of the rules.
+
+    Attributes:
+        spans: A new span for each finding and member, by `Span.key`. Causes come before effects.
+        findings: Each new span, paired with its finding.
+        is_exact: The source reports each change at its true time, so that nothing happens between two ticks.
     """
 
     def __init__(self, facts: Facts, findings: Iterable[Finding]) -> None:
@@ -113,7 +119,7 @@ class Tick:
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
     def leader_before(self, at_ns: int, within_ns: int) -> str | None:
-        """Return the last leader before a time, if it still led `within_ns` before that."""
+        """Return the last leader before `at_ns`; None if there is none, or it stopped over `within_ns` earlier."""
         for span in reversed(self.facts.state.leaderships[-20:]):
             if max(span.since_ns, span.elected_ns or 0) < at_ns:
                 return span.leader if (span.until_ns or at_ns) >= at_ns - within_ns else None

@@ -19,7 +19,11 @@ Part = Sequence[Fault]
 
 
 def title_of(faults: Sequence[Fault]) -> Title:
-    """Return the title. If there are too many faults for one line, those that matter least are only counted."""
+    """Return the title of an incident. If there are too many faults for one line, the least important are only counted.
+
+    Args:
+        faults: At least one fault, oldest first, all with a cause in `RULES`.
+    """
     over = [fault for fault in faults if fault.until_ns is not None]
     lasting = [fault for fault in faults if fault.until_ns is None]
     again = {_trouble(fault) for fault in lasting}
@@ -39,7 +43,15 @@ def _trouble(fault: Fault) -> tuple[str, str]:
 
 
 def parts_of(faults: Sequence[Fault]) -> list[Part]:
-    """Group faults in the order of time. A fault that comes again belongs to the part of its first time."""
+    """Group faults into the parts of a title, each of which one phrase describes.
+
+    Args:
+        faults: Oldest first, all with a cause in `RULES`.
+
+    Returns:
+        The groups, oldest first. A group has faults with one cause that began together, or form a rolling restart. A
+        fault that recurs joins the group of its first occurrence.
+    """
     first = {_trouble(fault): fault for fault in reversed(faults)}
     distinct = (fault for fault in faults if first[_trouble(fault)] is fault)
     parts: list[Part] = []
@@ -50,7 +62,7 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
 
 
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
-    """Cut the faults wherever all earlier ones were over, unless the same trouble only came again."""
+    """Split faults, oldest first, wherever all earlier faults were over. Repeats of the same trouble stay together."""
     unbroken: list[list[Fault]] = []
     for fault in faults:
         if not unbroken or all(other.until_ns and other.until_ns + NS < fault.since_ns for other in unbroken[-1]):
@@ -74,7 +86,7 @@ def _by_time(faults: Part) -> Iterator[Part]:
 
 
 def events_of(part: Part) -> Iterator[Part]:
-    """Yield the faults that both began and ended together."""
+    """Split faults with one cause, oldest first, into groups that both began and ended together."""
     for begun in _by_time(part):
         ends_ns = [fault.until_ns or 0 for fault in begun]
         is_even = max(ends_ns) - min(ends_ns) < TOGETHER_NS or RULES[part[0].cause].disturbs
@@ -116,7 +128,14 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
 
 
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
-    """Return the words of the rule for a part. `is_present`: in the present tense, if the part lasts."""
+    """Describe faults with one cause in the words of their rule, without a full stop.
+
+    Args:
+        part: At least one fault, oldest first, as from `parts_of`.
+        is_present: Use the present tense if any of the faults lasts.
+        is_timed: Include the duration if the faults are over.
+        is_leader: Add "the leader" after the member's name.
+    """
     rule, nodes, is_in_turn = RULES[part[0].cause], nodes_of(part), _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
     detail = max(part, key=lambda fault: fault.weight).detail

@@ -48,7 +48,13 @@ _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
 
 
 def apply_reading(before: ObserverState, reading: Reading[Any], observation: Observation) -> ObserverState:
-    """Return the observer with what its reader has found in an observation, which is counted."""
+    """Return the observer with the report from a reading, and with updated message counts and freshness.
+
+    Args:
+        before: The observer before the observation.
+        reading: What the source's reader has found in the observation.
+        observation: The observation that was read.
+    """
     now_ns, status = observation.received_ns, reading.report.status
     capabilities, frame = reading.capabilities or before.capabilities, reading.frame
     connection, traffic, freshness = before.connection, before.traffic, before.freshness
@@ -235,9 +241,18 @@ def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
 def end_gap(
     gaps: Gaps, now_ns: int, observer: str, cause: str, topic: Topic | None = None, *, lost: int | None = None
 ) -> tuple[Gaps, Gap | None]:
-    """End the open gap of this kind, if there is one.
+    """End the open gap with this observer, cause and topic.
 
-    lost: how many messages are missing, if that is known. 0 if the gateway sent all of them after a reconnect
+    Args:
+        gaps: All gaps, oldest first.
+        now_ns: When the gap ends.
+        observer: The observer's name; "" for a topic that the user turned off.
+        cause: The `Gap.cause`, such as "disconnected".
+        topic: The gap's topic. None matches only a gap without a topic.
+        lost: How many messages are missing, if that is known. 0 if the gateway sent all of them after a reconnect.
+
+    Returns:
+        All gaps, and the gap that ended; `(gaps, None)` if no such gap is open.
     """
     at = _open_gap(gaps, observer, cause, topic)
     if at is None:
@@ -255,7 +270,7 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
 
 
 def end_gaps_of_removed(gaps: Gaps, now_ns: int, observers: frozenset[str]) -> Gaps:
-    """End the open gaps of gateways whose node was removed from the cluster."""
+    """Return `gaps` with the open gaps of `observers`, the gateways of removed members, ended at `now_ns`."""
     return tuple(
         replace(gap, until_ns=max(now_ns, gap.since_ns)) if gap.until_ns is None and gap.observer in observers else gap
         for gap in gaps
@@ -265,7 +280,18 @@ def end_gaps_of_removed(gaps: Gaps, now_ns: int, observers: frozenset[str]) -> G
 def gaps_after(
     state: ClusterState, before: ObserverState, after: ObserverState, reading: Reading[Any], observation: Observation
 ) -> tuple[Gaps, list[Gap]]:
-    """Return all gaps after an observation, and those that it has ended."""
+    """Open and end the gaps that follow from a change of the connection, or from lost messages.
+
+    Args:
+        state: The state with the gaps so far.
+        before: The observer before the observation.
+        after: The observer after the observation.
+        reading: Says whether messages were lost, or the server has resumed the stream.
+        observation: Gives the time.
+
+    Returns:
+        The new `ClusterState.gaps`, and the gaps that the observation has ended.
+    """
     now_ns = observation.received_ns
     gaps, ended = state.gaps, None
     if before.connection.phase is not after.connection.phase and not (
@@ -304,7 +330,10 @@ def _gaps_after_phase_change(
 
 
 def is_failure_a_gap(state: ClusterState, observer: ObserverState) -> bool:
-    """Return False for a member that the monitor has found by itself, and may never be able to reach."""
+    """Return whether a failed attempt to connect counts as missing data.
+
+    It does not for a member that the monitor has discovered by itself, and may never be able to reach.
+    """
     return not (observer.capabilities.lists_servers and state.members)
 
 

@@ -25,8 +25,15 @@ _MAX_PENDING_BYTES: Final = 8 * 1024 * 1024
 def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple[Body, str]:
     """Fill in what the server left out of a pushed change, as far as it is known.
 
-    Returns the body and what is still missing, which a later status may add: "term", "address" or "". The Go gateway
-    sends `old_state` "", `term` 0 and no address (wire.md §3). `observer` is the state before the push.
+    The Go gateway sends `old_state` "", `term` 0 and no address (wire.md §3).
+
+    Args:
+        state: Supplies the addresses of the members.
+        observer: The sender, as it was before the push.
+        body: The message. Anything but a `StateChange` or a `PeerChange` is returned unchanged.
+
+    Returns:
+        The body, and what is still missing, which a later status may add: "term", "address" or "".
     """
     if type(body) is StateChange:
         old, known = body.old_state, observer.report.role
@@ -66,7 +73,16 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
 
 
 def complete_pushes(state: ClusterState, after: ObserverState, observation: Observation) -> tuple[Event, ...]:
-    """Complete earlier pushes from the new status: the term of a role change, the address of a member."""
+    """Complete earlier pushes from the new status: the term of a role change, the address of a member.
+
+    Args:
+        state: Has the pending events.
+        after: The observer with the new status.
+        observation: The status, which is added to the evidence.
+
+    Returns:
+        The completed events. Each replaces the event in its `completes`.
+    """
     if after.report.status is None or after.node is None or not any(p.missing for p in state.pending_events.values()):
         return ()
     status = after.report.status.value
@@ -97,7 +113,13 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
 
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
-    """Remember the events that another report may complete; `missing` is what the pushed one of them lacks."""
+    """Return the state with the events that another report may complete in its `pending_events`.
+
+    Args:
+        state: The state after an observation.
+        events: All events of that observation.
+        missing: What the pushed event among them lacks, from `fill_push`.
+    """
     kept: dict[PendingKey, PendingEvent] | None = None
     for event in events:
         key = _key(event) if event.body.__class__ in PUSHED else None

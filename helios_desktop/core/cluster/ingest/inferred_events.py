@@ -22,7 +22,15 @@ SUSPENDED_AFTER_NS: Final = 10_000_000_000
 
 
 def inferred(event_type: str, node: str, body: Fact, observation: Observation, before: Observation | None) -> Event:
-    """Create an event that happened between `before`, the last observation that showed the old state, and now."""
+    """Create an event that no server reported, and that happened between two observations.
+
+    Args:
+        event_type: The `Event.type`, such as "leader_change".
+        node: The member that the event is about; "" for none.
+        body: What happened.
+        observation: Shows the new state, and gives the event its time and its observer.
+        before: The last observation that showed the old state; None leaves `Event.after_ns` unknown.
+    """
     evidence = (observation,) if before is None else (before, observation)
     return inferred_from(event_type, node, body, observation, evidence)
 
@@ -30,7 +38,16 @@ def inferred(event_type: str, node: str, body: Fact, observation: Observation, b
 def inferred_from(
     event_type: str, node: str, body: Fact, observation: Observation, evidence: Iterable[Observation]
 ) -> Event:
-    """Create an event that follows from all of `evidence`."""
+    """Create an event that follows from several observations.
+
+    Args:
+        event_type: The `Event.type`, such as "leader_change".
+        node: The member that the event is about; "" for none.
+        body: What happened.
+        observation: Gives the event its time and its observer.
+        evidence: The observations in any order; if empty, `observation` is used. The second latest gives
+            `Event.after_ns`.
+    """
     distinct = {id(observation): observation for observation in evidence}
     in_order = tuple(sorted(distinct.values(), key=_received_ns)) or (observation,)
     after_ns = in_order[-2].received_ns if len(in_order) > 1 else None
@@ -85,10 +102,15 @@ def from_report(
 ) -> list[Event]:
     """Infer events from a change of one observer's report.
 
-    Only its own reports are compared, since two nodes may have one id. A change that another observer of the node has
-    already reported is left out.
+    Only the observer's own reports are compared, since two nodes may have one id. A change that another observer of the
+    node has already reported is left out.
 
-    is_push: the observation reports a change, and is an event itself
+    Args:
+        state: Has the other observers.
+        before: The observer with the old report.
+        after: The observer with the new report.
+        observation: What changed the report.
+        is_push: The observation is an event itself, so no change of role, snapshot or metrics is inferred.
     """
     node, old, new = after.node, before.report, after.report
     if node is None:

@@ -20,7 +20,13 @@ _MAX_ERROR: Final = 0.1
 
 
 def next_mean(known: IntervalMean, old: Stats | None, new: Stats) -> IntervalMean:
-    """Return what is known after `new`. `old` is the previous message of the same connection and process, if any."""
+    """Return the interval mean of one kind of RPC after another latency message.
+
+    Args:
+        known: The previous result; `IntervalMean()` at first.
+        old: The statistics in the previous message of the same connection and process, if any.
+        new: The statistics in the new message.
+    """
     digits = next((n for n in range(_MAX_DIGITS) if round(new.avg_value_ms, n) == new.avg_value_ms), _MAX_DIGITS)
     if old is None or not 0 < old.count <= new.count:  # a lower count can be a reset
         return IntervalMean(min(known.fits, 0), digits)

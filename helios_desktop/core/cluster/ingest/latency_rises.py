@@ -51,7 +51,11 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
 
 
 def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
-    """End the rises of a server whose last latency no longer holds. Without any, it returns the same `observer`."""
+    """End the latency rises of a server whose last latency no longer holds at this tick.
+
+    Returns:
+        The observer, which is the same object if no rise ended, and one event per rise that ended.
+    """
     levels = observer.latency_levels
     ended = [replace(level.rise, until_ns=level.last_ns) for level in levels.values() if level.rise]
     if not ended or (present_latency(observer, tick.received_ns) and observer.traffic.topics[Topic.LATENCY].requested):

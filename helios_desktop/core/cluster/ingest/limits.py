@@ -23,7 +23,13 @@ T = TypeVar("T")
 
 
 def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
-    """Return the reading with safe names. If it has too many members or alarms, it is malformed, and is ignored."""
+    """Return the reading with safe names, and with its custom metrics cut to `MAX_METRICS_BYTES`.
+
+    Args:
+        before: The observer's previous report.
+        reading: The new reading. With too many members or alarms, it is marked as malformed and gets `before` as its
+            report.
+    """
     frame, report = reading.frame, reading.report
     change = frame.body if frame is not None and type(frame.body) is PeerChange else None
     if frame is not None and change is not None and not _are_safe([change.peer_id, change.peer_address or ""]):

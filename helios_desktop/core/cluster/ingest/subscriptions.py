@@ -63,9 +63,17 @@ def _pushed_role(observer: ObserverState | None) -> Role:
 def after_subscribe(
     state: ClusterState, topics: frozenset[Topic], observation: Observation
 ) -> tuple[ClusterState, list[Event]]:
-    """Apply a subscription to `topics`, and return one event per topic that it turned off or on.
+    """Record which topics a `subscribe` request has turned off or on.
 
     The user subscribes for the whole cluster, so the first gateway that gets the request counts for all.
+
+    Args:
+        state: The state with the `off_spans` so far.
+        topics: All topics that are wanted from now on.
+        observation: The request.
+
+    Returns:
+        The new state, and one event per topic that changed.
     """
     spans, now_ns = state.off_spans, observation.received_ns
     changed: list[Gap] = []

@@ -14,9 +14,13 @@ class Adviser:
     """Advises on a cluster that has no tool, instructions or measurements, like Helios. A plugin has a subclass."""
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
-        """Return the steps with commands for the first of these members, and with URLs; "" where that is unknown.
+        """Return the steps with their commands and links filled in. An unknown command or link becomes "".
 
-        period: the options of journalctl for the incident
+        Args:
+            steps: Steps whose commands are still templates.
+            state: Supplies the addresses of the members.
+            nodes: The affected members, if any. The commands are for the first.
+            period: The options of journalctl that select the time of the incident.
         """
         node = nodes[0] if nodes else ""
         arguments = address_arguments(state, node) | {"period": period}
@@ -31,7 +35,7 @@ class Adviser:
         return ""
 
     def blind_spot(self, _evidence: Evidence, /) -> str:
-        """Return `ClusterHealth.blind_spot`."""
+        """Return what the monitor cannot see of this cluster, for `ClusterHealth.blind_spot`; "" for nothing."""
         return ""
 
     def missing_metrics(self, _observer: ObserverState, /) -> str:

@@ -19,7 +19,7 @@ GRAPHS: Final[dict[str, Graph]] = {}
 
 
 def add_rules(package: ModuleType) -> None:
-    """Add the rules in a package and its folders. One with a known name takes the place of that rule."""
+    """Import all modules below a package, and register each `RULE`. A rule replaces an earlier one of its name."""
     names = (found.name for found in walk_packages(package.__path__, f"{package.__name__}.") if found.name != __name__)
     MODULES.update((module.RULE.name, module) for module in map(import_module, names) if hasattr(module, "RULE"))
     modules = sorted(MODULES.values(), key=lambda module: (module.RULE.rank, module.__name__.split(".")[-2:]))

@@ -24,7 +24,12 @@ def host_of(state: ClusterState, node: str) -> str:
 
 
 def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
-    """Return the member's own address for a command. That of our connection can be a tunnel or an SSH server."""
+    """Return the values for `fill` from the member's own address. Our connection can lead to a tunnel or an SSH server.
+
+    Returns:
+        "host", and if the port is known, "port" and "endpoint" (`host:port`). Empty if the host is unknown, or not safe
+        for a shell.
+    """
     host = host_of(state, node)
     if not PLAIN_HOST.fullmatch(host):
         return {}
@@ -41,7 +46,12 @@ def host_login(state: ClusterState, node: str) -> tuple[str, ...]:
 
 
 def fill(template: str, arguments: Mapping[str, str]) -> str:
-    """Return a `Step.command` with its values, and without `ON_HOST`; "" if one of them is unknown."""
+    """Return a `Step.command` with its placeholders filled in, and without `ON_HOST`; "" if a value is missing.
+
+    Args:
+        template: The command with placeholders such as `{host}`.
+        arguments: The values by placeholder name. They are not quoted here, so they must be safe for a shell.
+    """
     try:
         return template.removeprefix(ON_HOST).format_map(arguments)
     except KeyError:
@@ -49,7 +59,12 @@ def fill(template: str, arguments: Mapping[str, str]) -> str:
 
 
 def over_ssh(login: Sequence[str], command: str) -> str:
-    """Return what runs a command with these arguments of ssh; without any, the command itself."""
+    """Return a shell command line that runs a command through ssh.
+
+    Args:
+        login: The arguments of ssh, as from `host_login`. If empty, `command` is returned unchanged.
+        command: The remote command, which is quoted as needed; "" returns "".
+    """
     if not (login and command):
         return command
     if not _PLAIN_WORDS.fullmatch(command):

@@ -20,7 +20,13 @@ KEEP_FIRING_NS: Final = 8 * NS
 class Facts:
     """The input of all rules. None of them decides again who leads, who takes part, or whether writes work.
 
-    state: with the present leaderships, outages, changes and data losses, but the last view. No rule reads incidents
+    Attributes:
+        state: Has the current leaderships, outages, changes and data losses, but the previous `health`. No rule reads
+            incidents.
+        evidence: The reports that are valid now.
+        leadership: Who leads.
+        members: The role and the reachability of each member, by id.
+        writes: Whether writes work.
     """
 
     state: ClusterState
@@ -36,13 +42,18 @@ class Facts:
 
     @property
     def outage_since_ns(self) -> int | None:
-        """Since when the present outage has certainly lasted."""
+        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
         return self.state.outages[-1].began_ns[1] if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> Span | None:
-        """Return a finding of this member and cause that was made within that time; "" matches any.
+        """Return a matching finding of an earlier tick; None if there is none.
 
-        A threshold can be lower then, so that the rule does not flap.
+        A rule can then use a lower threshold, so that it does not flap. Findings made in hindsight do not count.
+
+        Args:
+            node: The member; "" matches any.
+            cause: The name of the rule; "" matches any.
+            within_ns: The maximum time since the finding was last made.
         """
         for span in self.state.recent_findings:
             is_current = self.now_ns - span.last_ns <= within_ns and not span.is_past

@@ -17,7 +17,13 @@ VARIANTS: Final = {
 
 
 def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
-    """Return the clue that selects `VARIANTS` for a rule; none for a server that spreads such changes."""
+    """Return the clue that selects `VARIANTS` for a rule; no clue if the server replicates membership changes.
+
+    Args:
+        facts: The input of the rule.
+        cause: The name of the rule.
+        text: The sentence that is shown as evidence.
+    """
     return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 
 

@@ -20,7 +20,14 @@ SETTLED_NS: Final = 7 * NS
 
 
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
-    """Return the changes of one kind that were seen within that time, oldest first; by default of all members."""
+    """Return the recent membership changes or restarts of one kind, oldest first.
+
+    Args:
+        facts: The input of the rule.
+        kind: "added", "removed", "restarted" or "dropped".
+        within_ns: The maximum time since the change was seen.
+        node: The member; "" for all members.
+    """
     since_ns = facts.now_ns - within_ns
     return [
         change
@@ -50,7 +57,14 @@ def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACH
 
 
 def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
-    """Return a finding about a lost member. `clue` is what shows the cause, beside what shows that it is lost."""
+    """Return a finding about a lost member.
+
+    Args:
+        member: The member, whose `reason` becomes the evidence of the loss.
+        text: The finding as a sentence.
+        is_probable: The cause is likely, but not proved.
+        clue: Additional evidence of the cause. Its node and text are replaced by the member and `text`.
+    """
     reason = member.reason or Reason(text, Health.DEGRADED)
     clues = (Clue(kind=LOST_CLUE, node=member.id, text=reason.text, message=reason.evidence),)
     return Finding(
@@ -74,6 +88,10 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
     """Yield a finding, once, for each member that was silent or seemed stopped, and is back without a restart.
 
     A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
+
+    Args:
+        facts: The input of the rule.
+        cause: "frozen" or "partitioned". Only the losses that turned out to have this cause are yielded.
     """
     recent = facts.state.recent_findings
     for lost in (span for span in recent if span.is_lost and facts.now_ns - span.last_ns < CALM_NS):

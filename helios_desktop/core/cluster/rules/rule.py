@@ -62,12 +62,15 @@ class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
     The sentences can contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural, and `{ends}` for
-    the two sides of its links.
+    the two sides of the member's links.
 
-    command: it only reads. It can contain `{host}`, `{endpoint}`, its `{port}`, `{period}` for the options of
-             journalctl, and what the cluster's `Adviser` knows, such as `{log}`. It is left out if one of them is
-             unknown. After `ON_HOST`, it runs on the member's machine
-    link:    for a step that changes something: a `Procedure`, or in the rule of a plugin the URL of its instructions
+    Attributes:
+        what: The instruction.
+        why: The reason or the rest of the sentence, shown after `what`; "" for none.
+        command: A read-only shell command, or "". It can contain `{host}`, `{endpoint}`, `{port}`, `{period}` for the
+            options of journalctl, and what the cluster's `Adviser` knows, such as `{log}`. The command is left out if a
+            value is unknown. With the prefix `ON_HOST`, it runs on the member's machine.
+        link: For a step that changes something: a `Procedure`, or in the rule of a plugin the URL of its instructions.
     """
 
     what: str
@@ -88,11 +91,15 @@ class Variant(NamedTuple):
 class Graph:
     """A graph with a line per member, which gets a sample with each of its measurements.
 
-    key:   never changed, because settings and recordings contain it
-    value: takes the member's report; returns None if it has no such value
-    high:  a higher value is drawn like a warning
-    is_low_bad: its extreme in an incident is the lowest value, not the peak
-    is_estimate: its values come from the buckets of a histogram, so that a peak can be twice the true one
+    Attributes:
+        key: The graph's id. Never change it, because settings and recordings contain it.
+        title: The heading.
+        unit: The unit of the values; "" for a plain number.
+        explanation: What the graph shows, for the user.
+        value: Returns the sample from a member's report; None if the report has no such value.
+        high: The threshold above which a value is drawn as a warning.
+        is_low_bad: The extreme in an incident is the lowest value, not the peak.
+        is_estimate: The values come from the buckets of a histogram, so that a peak can be twice the true one.
     """
 
     key: str
@@ -140,35 +147,47 @@ def has_round_trips(facts: Facts, node: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Rule:
-    """A rule. Its name, which is the cause of its incidents, is that of its file, whose docstring says when it fires.
+    """How one kind of fault is detected, described and handled. The docstring of the rule's file says when it fires.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
     members: `{is}`, `{was}`, `{has}`, `{its}`, `{each}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, `{where}`.
 
-    reads:      the signals that its condition uses, as a phrase for `docs/rules.md`
-    rank:       of two findings, the one with the lower rank explains more
-    label:      a few words for the tile of a member
-    active:     the headline, and the sentence of an open incident; resolved: that of one that is over
-    why:        a general truth or a past event, so that it is right during and after an incident. It has no full stop.
-                `{who}` is the role of its members
-    begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
-    advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
-    variants:   more specific texts, by the suffix of a clue's kind
-    advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
-    topic:      conditions with the same topic share an incident; by default, each has its own
-    explains:   the causes that are only its symptoms if the same member has them at the same time. There is no cycle
-    doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
-    graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
-    refutes:    the causes that were only guesses, if this rule finds its own afterwards for the same member and time
-    can_see:    whether the present reports of a member would show it. Without that, its span does not end
-    is_detail_of_one: its detail is about one member, so a finding about several has none
-    mentions_writes: its headline already says what happens to writes
-    is_planned: it looks like maintenance: a calm line, without an alert
-    disturbs:   it harms members that run, and can slow or stop writes
-    is_slowness: writes still work, so an alert waits for about a minute, unless the member is lost
-    is_permanent: it cannot be undone. Its incident only expires
-    lingers_ns: for how long it is still found after it is over, which does not count for its duration
-    is_about_network: the links between the members help to understand it
+    Attributes:
+        name: The name of the rule's file, and the `cause` of its findings and incidents.
+        condition: Returns the current findings.
+        reads: The signals that `condition` uses, as a phrase for the documentation.
+        scope: Whether the findings are causes, effects or independent conditions.
+        rank: Of two findings, the one with the lower rank explains more.
+        label: A few words for the tile of a member.
+        active: The headline, and the sentence of an open incident.
+        resolved: The sentence of an incident that is over.
+        why: The explanation, without a full stop. It is a general truth or a past event, so that it is right during and
+            after an incident. `{who}` is the role of the members.
+        begins: The first mark of the incident's timeline, in the past tense.
+        ends: The last mark; "" if the fault has no duration.
+        advice: What to do while the fault lasts.
+        review: What to do when the fault is over; None to use `advice`.
+        variants: More specific texts, by the suffix of a clue's kind.
+        advice_without_quorum: Replaces `advice` if too few voters are left, so that the members cannot be changed.
+        topic: Conditions with the same topic share an incident; by default, each has its own.
+        explains: The rules whose findings are only symptoms of this fault if the same member has them at the same time.
+            There must be no cycle.
+        doubt: What else would look the same. It is added to the first step of `advice` while the cause is probable.
+        graphs: The graphs that show the fault, from cause to effect: the rule's own, or the keys of common graphs.
+        refutes: The causes that were only guesses, if this rule finds its own afterwards for the same member and time.
+        can_see: Returns whether the current reports would show the fault on the given member. While they would not, the
+            fault does not end.
+        is_detail_of_one: `{detail}` is about one member, so it is left out for several.
+        mentions_writes: The headline already says what happens to writes.
+        is_planned: The fault looks like maintenance, so it is only a notice without an alert, unless it is critical.
+        disturbs: The fault harms running members, and can slow or stop writes.
+        is_slowness: Writes still work, so an alert waits for about a minute, unless the member is lost.
+        is_permanent: The fault cannot be undone. Its incident only expires.
+        lingers_ns: For how long the fault is still found after it is over. This time does not count for its duration.
+        is_about_network: The links between the members help to understand the fault.
+
+    Raises:
+        ValueError: `reads` or `advice` is empty.
     """
 
     name: str
@@ -207,7 +226,7 @@ class Rule:
 
     @property
     def incident_topic(self) -> str:
-        """Findings with the same topic share an incident."""
+        """The topic by which findings share an incident: `HEALTH`, unless the rule is about a standing condition."""
         return (self.topic or self.name) if self.scope is Scope.CONDITION and not self.disturbs else HEALTH
 
     @property
@@ -229,9 +248,12 @@ class Rule:
         return Variant()
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
-        """Return the findings, with their cause and their clues.
+        """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
 
-        explained: the members for which a better cause was found
+        Args:
+            facts: The current reports and verdicts.
+            explained: The members for which a better cause was found. A rule with `Scope.CAUSE` drops its DEGRADED
+                findings that are only about such members.
         """
         # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
         inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
@@ -309,7 +331,16 @@ class Rule:
     def phrase(
         self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str, is_leader: bool
     ) -> str:
-        """Return `active` or `resolved` for these members. A `duration` begins with a space."""
+        """Return `active` or `resolved` with its placeholders filled in.
+
+        Args:
+            nodes: The affected members; empty for the whole cluster.
+            detail: The measurement for `{detail}`; "" also removes a trailing ` ({detail})`.
+            is_probable: Fill in `{probably}`.
+            is_over: Use `resolved` instead of `active`.
+            duration: With a leading space, such as " for 20 s"; "" for none.
+            is_leader: Add "the leader" after the member's name.
+        """
         words = sentence_words(
             nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable
         )
@@ -322,7 +353,13 @@ class Rule:
 
 
 def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
-    """Return the values of the placeholders in the sentences of a rule."""
+    """Return the values of the placeholders in the sentences of a rule, except `{duration}` and `{who}`.
+
+    Args:
+        nodes: The affected members, whose number decides singular or plural; empty for "the cluster".
+        detail: The value of `{detail}`.
+        is_probable: Whether `{probably}` is "probably " or "".
+    """
     is_one = len(nodes) < 2
     return {
         "nodes": members_text(nodes) or "the cluster",

@@ -47,7 +47,15 @@ _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 def apply_status(
     report: MemberReport, status: Status, observation: Observation, after_ns: int, offset_ns: int
 ) -> MemberReport:
-    """Return the report with a status that was true later than `after_ns`. `offset_ns`: see `apply_contacts`."""
+    """Return the report, updated with a status.
+
+    Args:
+        report: The node's report so far.
+        status: The decoded status.
+        observation: The frame or response that contained the status.
+        after_ns: The earliest time, by our clock, at which the status can have been made.
+        offset_ns: The gateway's clock minus ours.
+    """
     role, peers = role_of(status.state), status.peer_details
     leader = None if role is Role.CANDIDATE else status.leader_id
     has_leader = None
@@ -89,9 +97,15 @@ def apply_status(
 def apply_contacts(
     report: MemberReport, peers: Mapping[str, PeerLatency], observation: Observation, offset_ns: int
 ) -> MemberReport:
-    """Return the report with the last response of each peer. `offset_ns` is the gateway's clock minus ours.
+    """Return the report, updated with the time of each peer's last response.
 
     `reachable: true` is not used: it stays so for minutes while packets are dropped.
+
+    Args:
+        report: The node's report so far. Its contacts are cleared unless the node is a leader or a candidate.
+        peers: What the node has measured, by peer ID.
+        observation: The frame or response that contained `peers`.
+        offset_ns: The gateway's clock minus ours.
     """
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
@@ -150,7 +164,13 @@ def _typical_ms(stats: Stats) -> float:
 
 
 def apply_state_change(report: MemberReport, change: StateChange, observation: Observation) -> MemberReport:
-    """Return the report with a pushed role; the same object if it is known."""
+    """Return the report, updated with a pushed role and term; the same object if neither is new.
+
+    Args:
+        report: The node's report so far.
+        change: The decoded message. A term of 0 means unknown (wire.md §3).
+        observation: The frame that contained the change.
+    """
     role = role_of(change.new_state)
     is_known = report.has_role(role)
     # The Go gateway leaves the term at 0, which means that it is unknown (wire.md §3).
@@ -163,7 +183,14 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
 
 
 def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:
-    """Return the report with these metrics. Unless they are a complete set, the known ones stay, with their time."""
+    """Return the report, updated with custom metrics.
+
+    Args:
+        report: The node's report so far.
+        metrics: A complete set replaces the known metrics. A partial set is merged into them, and the metrics that it
+            does not mention keep their earlier time.
+        observation: The frame or response that contained the metrics.
+    """
     known, lacking_ns = report.metrics, {}
     if known is not None and not metrics.is_complete:
         new, removed = metrics.metrics, set(metrics.removed)
@@ -179,7 +206,10 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return the report with the means of metrics that it does not have yet; the same object if none has a mean."""
+    """Return the report with the means of new metrics; the same object if no metric has a mean.
+
+    Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
+    """
     known = {} if report.metrics is None else report.metrics.value.metrics
     means = {name: mean for name, metric in metrics.items() if (mean := metric.mean(known.get(name))) is not None}
     return replace(report, means=means) if means else report

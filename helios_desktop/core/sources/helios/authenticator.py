@@ -28,12 +28,18 @@ _NEVER_ARRIVED: Final = frozenset({Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.TLS}
 
 
 class Tokens:
-    """The token of one session, and when to renew it.
+    """The token of one session, and when to renew it. Times are in epoch nanoseconds.
 
-    token:         "" if there is none now
-    refresh_token: "" if the gateway has not issued one
-    expires_ns:    None if unknown
-    renew_ns:      when to fetch the next token, None for never
+    Args:
+        given: The token that the user supplied; "" for none.
+        has_login: Whether there is a username with which to fetch new tokens.
+        opaque_life_s: The assumed lifetime of a fetched token whose expiry is unknown.
+
+    Attributes:
+        token: The access token; "" if there is none now.
+        expires_ns: When `token` expires; None if unknown.
+        refresh_token: "" if the gateway has not issued one.
+        renew_ns: When to fetch the next token, None for never.
     """
 
     def __init__(self, given: str, *, has_login: bool, opaque_life_s: float) -> None:
@@ -94,7 +100,10 @@ class Tokens:
     def renewal_failed(self, now_ns: int, *, permanent: bool, retry_after_s: float = 0.0) -> None:
         """Keep the token, which may be valid until it expires, and schedule the next renewal.
 
-        There is none if the failure is `permanent`. Otherwise it starts in `retry_after_s` seconds or later.
+        Args:
+            now_ns: The current time.
+            permanent: Schedule no further renewal.
+            retry_after_s: The wait that the server asks for. The actual wait is at least `RENEWAL_RETRY_S`.
         """
         self._has_given_up = permanent
         self.renew_ns = None if permanent else now_ns + int(max(RENEWAL_RETRY_S, retry_after_s) * NS)
@@ -122,13 +131,18 @@ class _Request:
 
 
 class Authenticator:
-    """Fetches `tokens`, one request at a time, by refresh or login.
+    """Decides how to fetch the next token: by refresh or login, one request at a time. The caller sends the requests.
 
-    path: where the last login succeeded, "" before the first
+    Args:
+        tokens: Is updated with each new token.
+        first_path: A URL path to try before the known login paths; "" for none.
+
+    Attributes:
+        path: Where the last login succeeded, "" before the first.
     """
 
     def __init__(self, tokens: Tokens, first_path: str) -> None:
-        """Try `first_path` before the known login paths if it is not empty."""
+        """Start with no request in progress."""
         self.path = ""
         self._tokens = tokens
         self._paths = login_paths(first_path)
@@ -145,7 +159,7 @@ class Authenticator:
         return self._request is not None and self._request.number == number
 
     def fetch_token(self) -> LogIn | Refresh | None:
-        """Start a refresh or a login, unless one is in progress."""
+        """Start a refresh or a login, and return the request to send; None if a request is in progress."""
         if self._request is not None:
             return None
         if not self._tokens.refresh_token:
@@ -177,7 +191,7 @@ class Authenticator:
         return None
 
     def cancel(self) -> CancelLogin | None:
-        """Cancel the current request, if there is one."""
+        """Abandon the current request, and return the effect that cancels it; None if there is no request."""
         request, self._request = self._request, None
         if request is None:
             return None

@@ -71,9 +71,10 @@ _CAUSES_BY_STATUS: Final = {
 class RestResponse:
     """The response to a REST request.
 
-    status:  its HTTP status
-    text:    its body
-    failure: None if the request succeeded
+    Attributes:
+        status: The HTTP status.
+        text: The body without secrets; a short description if the body is a web page.
+        failure: None if the request succeeded.
     """
 
     status: int
@@ -87,12 +88,18 @@ class GatewayClient:
     Every request ends within `REQUEST_TIMEOUT_S`, a REST request within `READ_TIMEOUT_S`, and raises `CallError` if it
     fails. Secrets are sent in the body or the Authorization header, never in a URL, and only where `HttpClient` allows.
 
-    has_sent_upgrade: whether the gateway may have opened the last WebSocket that was requested
-    redactor:         knows every secret that was sent to the gateway
+    Args:
+        endpoint: The gateway and its credentials.
+        node: The value for `?node=`; None to omit the parameter.
+        protocols: The subprotocols that the WebSocket offers.
+
+    Attributes:
+        has_sent_upgrade: Whether the gateway may have opened the last WebSocket that was requested.
+        redactor: Knows every secret that was sent to the gateway.
     """
 
     def __init__(self, endpoint: Endpoint, *, node: str | None = None, protocols: Sequence[str] = ()) -> None:
-        """Prepare a client. `node` is for `?node=`, and `protocols` are the subprotocols that the WebSocket offers."""
+        """Prepare a client without connecting."""
         self.has_sent_upgrade = False
         self._address = endpoint.address
         self._credentials = endpoint.credentials
@@ -147,7 +154,16 @@ class GatewayClient:
         return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
 
     async def read(self, call: RestCall, token: str, histogram: str = "") -> RestResponse:
-        """Send a REST request. Return any response, also an error; raise `CallError` only if there is none."""
+        """Send a REST request, and return the response, even if it has an error status.
+
+        Args:
+            call: The resource to get.
+            token: The bearer token; "" for none.
+            histogram: The name of a single metric to request from `RestCall.METRICS`; "" for the whole resource.
+
+        Raises:
+            CallError: No response arrived, the response is too large, or the token has invalid characters.
+        """
         token = self._checked_token(token)
         query = {} if self._node is None else {"node": self._node}
         if histogram:
@@ -173,7 +189,7 @@ class GatewayClient:
         return RestResponse(status, text, failure)
 
     def without_secrets(self, message: str) -> str:
-        """Return a message of the WebSocket as it may be kept."""
+        """Return a WebSocket message with its secrets redacted, so that it can be recorded."""
         if not self.redactor.finds_secret(message):
             return message
         frame = decode(message)
@@ -183,9 +199,20 @@ class GatewayClient:
         return self.redactor.error(message, {*_FIELD_NAMES, known_type, frame.timestamp, frame.boot})
 
     async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:
-        """Write a part of a gateway's recording to a new file. Return False, and write none, if it has none.
+        """Download a time range of the gateway's recording, within `DOWNLOAD_TIMEOUT_S`.
 
-        Raises `CallError`, and OSError if the file cannot be written.
+        Args:
+            token: The bearer token.
+            since_ns: The start, in epoch nanoseconds.
+            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            path: The file to create or replace. A failure can leave it incomplete.
+
+        Returns:
+            False if nothing was recorded in that range. No file is written then.
+
+        Raises:
+            CallError: The request failed, or the response exceeds `MAX_RECORDING_BYTES`.
+            OSError: The file cannot be written.
         """
         async with aclosing(self._read_recording(token, since_ns, until_ns)) as chunks:
             first = await anext(chunks, None)

@@ -71,10 +71,21 @@ class Connection:
     Call `step` for everything that happens, and when `deadline_ns` has passed, and carry out its effects in order.
     Inputs from an older socket or request are ignored.
 
-    phase:      the current phase
-    epoch:      the number of the current or last WebSocket
-    topics:     the subscription
-    has_worked: whether data was ever received
+    Args:
+        rng: The source of jitter for the backoff.
+        topics: The initial subscription.
+        token: The token that the user supplied; "" for none.
+        has_login: Whether there is a username with which to fetch tokens.
+        opaque_token_life_s: The assumed lifetime of a fetched token whose expiry is unknown.
+        may_send_secrets: If False, `Connect` is rejected with `Cause.PLAIN_TEXT`.
+        login_path: A URL path to try before the known login paths; "" for none.
+        epoch: The number of an earlier session's last WebSocket, from which counting continues.
+
+    Attributes:
+        epoch: The number of the current or last WebSocket.
+        topics: The current subscription.
+        phase: The current phase.
+        has_worked: Whether data was ever received.
     """
 
     def __init__(
@@ -89,7 +100,7 @@ class Connection:
         login_path: str = "",
         epoch: int = 0,
     ) -> None:
-        """Start in phase `IDLE`. `epoch` continues the count of an earlier session."""
+        """Start in phase `IDLE`."""
         self.phase = Phase.IDLE
         self.epoch = epoch
         self.has_worked = False

@@ -23,8 +23,9 @@ _MAX_SEQ: Final = 10**18
 class ResumeCursor:
     """A position in the numbered messages of the demo gateway, from which the next connection can resume.
 
-    boot: the ID of the gateway's process
-    seq:  the number of the last message received from it
+    Attributes:
+        boot: The ID of the gateway's process.
+        seq: The number of the last message received from that process.
     """
 
     boot: str
@@ -76,7 +77,9 @@ class SetSubscription:
 class Poll:
     """Poll exactly these REST resources while the connection is live or polling.
 
-    histograms: the custom metrics that are also requested by name, in turn with `RestCall.METRICS` itself
+    Attributes:
+        calls: The resources; empty to stop polling.
+        histograms: The custom metrics that are also requested by name, in turn with `RestCall.METRICS` itself.
     """
 
     calls: frozenset[RestCall]
@@ -106,10 +109,12 @@ class LoginFailed:
 
 @dataclass(frozen=True, slots=True)
 class ReadEnded:
-    """The REST request with this number ended.
+    """A REST request ended.
 
-    status:  its HTTP status, None if there was no response
-    failure: None if it succeeded
+    Attributes:
+        number: The request's `StartRead.number`.
+        status: The HTTP status; None if there was no response.
+        failure: None if the request succeeded.
     """
 
     number: int
@@ -135,7 +140,10 @@ class FirstFrame:
 class SocketClosed:
     """The WebSocket of this epoch closed, or could not be opened. Follows each `OpenSocket` exactly once.
 
-    last: the position of the last accepted message; None if there was none, or it has no number
+    Attributes:
+        epoch: The socket's `OpenSocket.epoch`.
+        failure: Why the socket closed or did not open.
+        last: The position of the last accepted message; None if there was none, or it has no number.
     """
 
     epoch: int
@@ -186,7 +194,14 @@ class CancelLogin:
 
 @dataclass(frozen=True, slots=True)
 class StartRead:
-    """Send a REST request with this token. `ReadEnded` must follow within a bounded time."""
+    """Send a REST request with this token. `ReadEnded` must follow within a bounded time.
+
+    Attributes:
+        number: Identifies the request in `ReadEnded` and `CancelRead`.
+        call: The resource to get.
+        token: The bearer token; "" for none.
+        histogram: The name of a single metric to request; "" for the whole resource.
+    """
 
     number: int
     call: RestCall
@@ -212,7 +227,10 @@ class OpenSocket:
 
     This is never cancelled: the gateway may already have opened the socket, and can die if it is closed that early.
 
-    since: where to resume; None if the gateway does not number its messages, since it must not be asked then
+    Attributes:
+        epoch: The number that identifies the new socket in later inputs and effects.
+        token: The bearer token; "" for none.
+        since: Where to resume; None if the gateway does not number its messages, since it must not be asked then.
     """
 
     epoch: int

@@ -26,11 +26,14 @@ class _Message(NamedTuple):
 
 
 class Handover:
-    """The old socket is passed on until it has caught up with the new one, whose messages wait meanwhile.
+    """Merges the messages of an old WebSocket and its replacement, without duplicates.
 
-    Of the new socket, only that counts which the old one has neither delivered nor overtaken.
+    Pass on the old socket's messages, and buffer the new socket's with `add_new`, until `add_old` returns True. Then
+    call `switch`, and filter later messages with `is_new`. A message of the new socket is dropped if the old socket has
+    delivered or overtaken it.
 
-    waiting_bytes: about the memory that the waiting messages take
+    Attributes:
+        waiting_bytes: The approximate memory size of the buffered messages.
     """
 
     def __init__(self) -> None:
@@ -42,7 +45,7 @@ class Handover:
         self._until_ns = 0
 
     def add_old(self, text: str, now_ns: int) -> bool:
-        """Note a message of the old socket. Return whether all that was sent only there has arrived."""
+        """Record a message of the old socket. Return whether it is time to `switch`."""
         message = self._read(text)
         if message.kind is not Pong:
             self._delivered[message.content].append(message.sent_ns)
@@ -63,7 +66,7 @@ class Handover:
         self.waiting_bytes += len(text) + _OVERHEAD_BYTES
 
     def switch(self, now_ns: int) -> list[str]:
-        """End the old socket's turn. Return those of the waiting messages that are news."""
+        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages."""
         waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 

@@ -84,16 +84,24 @@ _GO: Final = Capabilities(
 class Memory(Struct, frozen=True, gc=False):
     """What is needed to read the next message of one gateway.
 
-    status:           the last one as it arrived; status_timestamp: the gateway's own, "" if it had none
-    has_ended:        the process that sent that status has ended
-    wants_status:     statuses are subscribed to; is_status_due: they have been since the last one
-    boot, seq:        from the envelope of the demo gateway's last message on this connection
-    previous_seq:     `seq` of the last connection, until the first message shows whether the gateway continues there
-    ended_boot:       `boot` of the last simulation that ended
-    recent_pushes:    the `_fingerprint` of the last pushed changes, to recognise one that arrives twice
-    ping_ns:          when the JSON ping was sent that has no pong yet; rtt_ns: how long the last one took
-    clock_offset_ns:  the gateway's clock minus ours, from that ping. It may be `offset_error_ns` more
-    early_uptime:     waits for the first status of a new connection. From another node, it would look like a restart
+    Attributes:
+        is_live: The connection is in phase `LIVE`.
+        status: The last status as it arrived; None before the first.
+        status_timestamp: The gateway's timestamp of the last status that had one, or "".
+        has_ended: The process that sent that status has ended.
+        wants_status: Statuses are subscribed to.
+        is_status_due: Statuses have been subscribed to ever since the last status.
+        boot: The ID of the gateway's process, from the envelope; None if the gateway sends none.
+        seq: The number of the last message on this connection; None if no message had one.
+        previous_seq: `seq` of the last connection, until the first message shows whether the gateway continues there.
+        ended_boot: `boot` of the last simulation that ended.
+        recent_pushes: The `_fingerprint` of the last pushed changes, to recognise one that arrives twice.
+        ping_ns: When the unanswered JSON ping was sent; None if there is none.
+        rtt_ns: The round-trip time of the last answered ping; 0 before the first.
+        clock_offset_ns: The gateway's clock minus ours, from that ping; None if unknown.
+        offset_error_ns: How much larger the true offset can be.
+        early_uptime: An uptime that waits for the first status of a new connection. If it came from another node, it
+            would look like a restart.
     """
 
     is_live: bool = False
@@ -120,7 +128,14 @@ class Memory(Struct, frozen=True, gc=False):
 
 
 def read(memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]) -> Reading[Memory]:
-    """Read one observation; see `Reader`."""
+    """Return what one observation of a Helios gateway means. Invalid input raises no exception.
+
+    Args:
+        memory: The memory from this observer's previous reading, or `Memory()`.
+        report: The node's report so far.
+        observation: A frame, a REST response, a sent message or a connection change; never a tick.
+        others: The memories of the cluster's other Helios observers.
+    """
     if observation.kind is Kind.FRAME:
         return _read_frame(memory, report, observation, others)
     if observation.kind is Kind.REST:

@@ -116,7 +116,13 @@ RAFT_NOT_ENABLED: Final = "raft not enabled"
 
 
 def socket_url(address: Address, node: str | None, since: str = "") -> str:
-    """Return the URL of the WebSocket for `node`, resuming after the message `since` if it is not empty."""
+    """Return the `ws://` or `wss://` URL of a gateway's WebSocket.
+
+    Args:
+        address: The gateway.
+        node: The node to ask about; None to leave that to the gateway.
+        since: The `ResumeCursor`, as text, after which to resume; "" not to resume.
+    """
     parameters = {"node": node or "", "since": since}
     query = "&".join(f"{key}={quote(value, safe='')}" for key, value in parameters.items() if value)
     url = f"{'wss' if address.is_encrypted else 'ws'}://{address.name}{SOCKET_PATH}"

@@ -85,14 +85,19 @@ MAX_SLEEP_S: Final = 5.0
 class LiveSocket:
     """An open WebSocket of a session.
 
-    opened_ns:   by the session's clock
-    has_message: whether a message was received
-    is_relay:    the gateway passes on its observations
-    last_text:   the last accepted message
-    renewal:     opens `successor` with a renewed token, and reads it; None unless that is under way
-    is_ready:    set while `successor` is open and has delivered a message
-    handover:    that of the last renewal, unless it failed
-    unread:      the further messages of each socket's last frame
+    Attributes:
+        epoch: The number of the connection, which a renewal does not change.
+        ws: The socket in use.
+        opened_ns: When the socket opened, by the session's clock.
+        is_relay: The gateway passes on its observations.
+        has_message: Whether a message was received.
+        last_text: The last accepted message.
+        renewal: Opens `successor` with a renewed token, and reads it; None unless that is under way.
+        successor: The socket that will replace `ws`, or None.
+        is_ready: Set while `successor` is open and has delivered a message.
+        handover: Merges the two sockets of the last renewal; None if there was no renewal, or it failed.
+        unread: The further messages of each socket's last frame.
+        closing: Serializes calls of `close`.
     """
 
     epoch: int
@@ -245,9 +250,19 @@ class HeliosSession:
             self._add_input(poll)
 
     async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
-        """Write what the gateway recorded in that time to a new file. Return False if that is nothing.
+        """Download a time range of the gateway's recording with the session's token.
 
-        Raises `CallError`. At most `MAX_RECORDING_NS` at once.
+        Args:
+            since_ns: The start, in epoch nanoseconds.
+            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            path: The file to create or replace.
+
+        Returns:
+            False if nothing was recorded in that range. No file is written then.
+
+        Raises:
+            CallError: The session is not running, or the request failed.
+            OSError: The file cannot be written.
         """
         if self._running is None:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))

@@ -61,7 +61,7 @@ _flags = msgspec.json.Decoder(_Flags).decode
 
 
 def decode_request(frame: str | bytes) -> Request:
-    """Decode a client's message. A missing topic is off, and an unknown or invalid one is an error.
+    """Decode a client's message. A missing topic is off; an unknown topic or invalid input returns `Refused`.
 
     The Go gateway ignores unknown keys (wire.md §2), so that a misspelled topic silently turns everything off.
     """

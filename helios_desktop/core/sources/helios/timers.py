@@ -55,11 +55,14 @@ _UNAVAILABLE: Final = frozenset({_FORBIDDEN, 404, 405})
 class SocketLiveness:
     """The timers of one WebSocket. The connection sets the public fields.
 
-    opened_ns:     None while the socket is being opened
-    is_unwanted:   the socket is to be closed as soon as that is safe
-    is_closing:    the socket has been asked to close
-    ping_ns:       when to send the next ping
-    resumed_ns:    when the last suspension of this machine ended, None once the connection has proved to be alive
+    Attributes:
+        epoch: The number of the socket.
+        opened_ns: When the socket opened; None while it is being opened.
+        has_message: Whether a message was received.
+        is_unwanted: The socket is to be closed as soon as that is safe.
+        is_closing: The socket has been asked to close.
+        ping_ns: When to send the next ping.
+        resumed_ns: When the last suspension of this machine ended, None once the connection has proved to be alive.
     """
 
     epoch: int
@@ -175,7 +178,13 @@ class PollScheduler:
         return None if self._current is not None else ScheduledCall(call, self._free_ns)
 
     def start(self, call: RestCall, token: str, now_ns: int) -> StartRead:
-        """Start a request now."""
+        """Mark a request as in progress, and return the effect that sends it.
+
+        Args:
+            call: The resource that is due. `METRICS` rotates between the whole list and each of `histograms`.
+            token: The bearer token; "" for none.
+            now_ns: The current time, from which the next requests are scheduled.
+        """
         self._reads += 1
         names = ("", *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else ("",)
         self._turns[call] += 1
@@ -187,8 +196,11 @@ class PollScheduler:
     def end(self, number: int, status: int | None, now_ns: int, retry_after_s: float = 0.0) -> StartRead | None:
         """End the request with this number, and return it; None if it is not the current one.
 
-        status:        the HTTP status of the response, None if there was no response
-        retry_after_s: no request starts within this many seconds
+        Args:
+            number: The request's `StartRead.number`.
+            status: The HTTP status of the response, None if there was no response.
+            now_ns: The current time.
+            retry_after_s: No request starts within this many seconds.
         """
         read = self._current
         if read is None or read.number != number:
@@ -205,7 +217,7 @@ class PollScheduler:
         return read
 
     def cancel(self) -> CancelRead | None:
-        """Cancel the current request, if there is one."""
+        """Abandon the current request, and return the effect that cancels it; None if there is no request."""
         read, self._current = self._current, None
         return None if read is None else CancelRead(read.number)
 

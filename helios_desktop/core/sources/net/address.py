@@ -33,18 +33,23 @@ class AddressError(ValueError):
 
 @dataclass(frozen=True)
 class Address:
-    """The address of one gateway.
+    """The address of one server: a gateway or a member.
 
-    host: a name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`
-    source: the name of the source
-    path: the prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none
-    user: the account for SSH, "" for the one that `ssh` chooses
-    is_socket: the host is the path of a unix socket, and the port is 0
-    is_plain:  the user wrote `http://`, so it stays without TLS even if there are certificates
+    Attributes:
+        scheme: The transport. `ws://` and the schemes of sources are mapped to "http" or "https".
+        host: A name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`. With SSH, it
+            can be an alias from ssh's configuration.
+        port: The TCP port. With SSH, 0 leaves the choice to ssh's configuration.
+        path: The prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none. With
+            SSH, "" for the server on `host`, or `/host:port` for a server that is reached from there.
+        source: The `Source.name` of the kind of server.
+        user: The account for SSH, "" for the one that `ssh` chooses.
+        is_socket: The host is the path of a unix socket, and the port is 0.
+        is_plain: The user wrote `http://`, so TLS stays off even if there are certificates.
 
-    With SSH, the host can be an alias of ssh's configuration, and the port is 0 unless it overrides that. The path is
-    "" for the server on that host, or `/host:port` for the one that this host reaches there. Nothing in such an address
-    can be an option of `ssh` or mean anything to a shell: otherwise, creating it raises `AddressError`.
+    Raises:
+        AddressError: An SSH address is invalid. No part is allowed to be an option of `ssh` or mean anything to a
+            shell.
     """
 
     scheme: Scheme
@@ -102,7 +107,7 @@ class Address:
 
     @property
     def place(self) -> str:
-        """Return `name` in one spelling, so that addresses of the same server are equal."""
+        """Return a normalized `name` for comparisons. For example, `127.0.0.1` and `::1` become `localhost`."""
         host = self.host if self.is_socket else self.host.lower().removesuffix(".")
         with suppress(ValueError):
             host = str(ipaddress.ip_address(host))
@@ -172,7 +177,7 @@ def _is_host(host: str) -> bool:
 
 
 def is_ssh_host(host: str) -> bool:
-    """Return whether a host name is safe.
+    """Return whether a host name or IP address is safe to pass to `ssh`.
 
     `ssh` puts it into the shell commands of its configuration, and expands `%`.
     """
@@ -213,7 +218,14 @@ def jump_hosts_text(hosts: Sequence[Address]) -> str:
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:
-    """Return host, port and path of `host:port/path`, which is an address without its scheme. Raises `AddressError`."""
+    """Split `host:port/path`, which is an address without its scheme.
+
+    Returns:
+        The host without brackets, the port or None, and the path with its leading slash or "".
+
+    Raises:
+        AddressError: The text is invalid, or has a username, a query or a fragment.
+    """
     try:
         parts = urlsplit(f"//{text}")
         has_user = "@" in parts.netloc

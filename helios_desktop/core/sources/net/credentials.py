@@ -28,7 +28,11 @@ class Credentials:
     A token is used first, as it is. With a user name, a new one is fetched by login when the token is refused or
     expires; a token alone is used until the gateway refuses it.
 
-    is_typed: the user has just entered the password, so it is tried even if it was refused before
+    Attributes:
+        username: The user to log in as; "" for no login.
+        password: That user's password, which can be empty.
+        token: A bearer token; "" for none.
+        is_typed: The user has just entered the password, so it is tried even if it was refused before.
     """
 
     username: str = ""
@@ -65,10 +69,20 @@ class RefusedPasswords:
         *,
         is_renewal: bool,
     ) -> T:
-        """Return the result of `log_in`, which is not called if the password was refused before. Raises `CallError`.
+        """Log in, unless the password was refused before, and remember a refusal.
 
-        If a renewal is refused, the password was changed, and no gateway gets it again. If a first login is refused,
-        only this gateway does not get it again, because each Helios gateway can have its own accounts.
+        Args:
+            credentials: The username and password that `log_in` sends.
+            gateway: The server's `Address.name`.
+            log_in: Sends the login request.
+            is_renewal: The password has worked before. A refusal then means that it was changed, and blocks it for all
+                gateways. Otherwise only this gateway is blocked, because each can have its own accounts.
+
+        Returns:
+            The result of `log_in`.
+
+        Raises:
+            CallError: The login failed, or the password was refused before.
         """
         has_lock = False
         if is_renewal:
@@ -89,7 +103,14 @@ class RefusedPasswords:
                 self._renewing.release()
 
     def add(self, credentials: Credentials, gateway: str, failure: Failure, *, is_renewal: bool = False) -> None:
-        """Record that `gateway` refused the password."""
+        """Record that a password was refused.
+
+        Args:
+            credentials: The refused username and password.
+            gateway: The `Address.name` of the server that refused them.
+            failure: What later calls of `log_in` fail with.
+            is_renewal: Block the password for all gateways, and not only for `gateway`.
+        """
         key = (credentials.username, credentials.password, "" if is_renewal else gateway)
         self._refused.setdefault(key, (gateway, failure))
 

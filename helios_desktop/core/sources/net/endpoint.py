@@ -12,9 +12,10 @@ from helios_desktop.core.sources.net.tls import Tls
 class Question:
     """What must be asked of the user before a connection can be made.
 
-    host:      the machine that it is about
-    text:      as the program that asks has written it, without control characters; it can have several lines
-    is_secret: the answer is a password or passphrase. Otherwise it is a confirmation, and the answer is "yes"
+    Attributes:
+        host: The machine that the question is about.
+        text: The prompt of the program that asks, without control characters. It can have several lines.
+        is_secret: The answer is a password or passphrase. Otherwise it is a confirmation, and the answer is "yes".
     """
 
     host: str
@@ -30,13 +31,17 @@ Ask = Callable[[Question], Awaitable[str | None]]
 class Endpoint:
     """How to connect to one server.
 
-    allows_plain_text:   whether secrets may be sent unencrypted to another machine
-    opaque_token_life_s: the assumed lifetime of tokens that do not contain one
-    login_path:          tried before the known paths if it is not empty
-    metrics_port:        where the server has its metrics, 0 to try the usual ports
-    ask:                 None if there is no user to ask, as in a service
-    cluster:             the addresses that the user gave. Endpoints with the same ones share SSH logins and answers
-    jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
+    Attributes:
+        address: The server.
+        credentials: The login or token, which can be anonymous.
+        tls: The certificates and verification settings.
+        allows_plain_text: Whether secrets may be sent unencrypted to another machine.
+        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
+        login_path: A URL path to try before the known login paths; "" for none.
+        metrics_port: Where the server has its metrics, 0 to try the usual ports.
+        ask: Prompts the user, as for an SSH password. None if there is no user to ask, as in a service.
+        cluster: The addresses that the user gave. Endpoints with the same ones share SSH logins and answers.
+        jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
     """
 
     address: Address

@@ -236,8 +236,11 @@ _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cau
 class Failure:
     """Why a request or a connection failed.
 
-    detail:        the message of the system or the server, on one line and without secrets. It is only shown
-    retry_after_s: how long the server asks to wait before the next request (`Retry-After`), 0 if it does not say
+    Attributes:
+        cause: The category, which decides on the message and on retries.
+        detail: The message of the system or the server, on one line and without secrets. It is only shown.
+        retry_after_s: How long the server asks to wait before the next request (`Retry-After`), 0 if it does not say.
+        diagnosis: A refinement of `cause`, or `NONE`.
     """
 
     cause: Cause
@@ -246,12 +249,12 @@ class Failure:
     diagnosis: Diagnosis = Diagnosis.NONE
 
     def message(self, server: str = SERVER) -> "FailureMessage":
-        """Return the message for the user; see `explain`."""
+        """Return the message for the user. `server` is the noun for the other end, such as "member"."""
         return explain(self.cause, self.detail, server, self.diagnosis)
 
 
 class CallError(Exception):
-    """A request to the gateway failed."""
+    """A request to a server failed. The attribute `failure` says why."""
 
     def __init__(self, failure: Failure) -> None:
         super().__init__(f"{failure.cause.value}: {failure.detail}")
@@ -260,11 +263,13 @@ class CallError(Exception):
 
 @dataclass(frozen=True)
 class FailureMessage:
-    """What the user reads.
+    """A connection failure in words for the user. `str()` joins `summary` and `next_step`.
 
-    summary:   what happened, with the detail in brackets
-    next_step: what to do about it, "" for nothing
-    title, reason: the two parts of `summary`, without full stops
+    Attributes:
+        summary: What happened, with the detail in brackets.
+        next_step: What to do about it, "" for nothing.
+        title: The first part of `summary`, such as "Connection refused", without a full stop.
+        reason: The rest of `summary`, without a full stop; "" if there is none.
     """
 
     summary: str
@@ -278,7 +283,14 @@ class FailureMessage:
 
 @dataclass(frozen=True, kw_only=True)
 class FailureTexts:
-    """What a plugin adds to the tables above, or replaces in them."""
+    """The failure messages that a plugin adds or replaces with `add_failure_texts`.
+
+    Attributes:
+        messages: The general message per cause.
+        member_messages: Override `messages` if the server is a `MEMBER`.
+        diagnosed: Override the whole message of the cause.
+        next_steps: Override only the advice.
+    """
 
     messages: Mapping[Cause, Texts] = field(default_factory=dict)
     member_messages: Mapping[Cause, Texts] = field(default_factory=dict)
@@ -295,10 +307,14 @@ def add_failure_texts(texts: FailureTexts) -> None:
 
 
 def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosis = Diagnosis.NONE) -> FailureMessage:
-    """Return the message for a cause. `detail` is the text of the system or the server, in its own language.
+    """Return the message for the user about a connection failure.
 
-    server: what the connection was for, as a noun
-    The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
+    Args:
+        cause: The category of the failure.
+        detail: The text of the system or the server, in its own language; "" for none. For `TOO_MANY_LOGINS` it is the
+            time to wait, like "40 s".
+        server: The noun for the other end, such as "gateway". `MEMBER` also selects the messages for members.
+        diagnosis: A refinement of `cause`, which can replace the message or its advice.
     """
     messages = MESSAGES | _MEMBER_MESSAGES if server == MEMBER else MESSAGES
     texts = _DIAGNOSED.get(diagnosis) or messages.get(cause, _UNKNOWN)
@@ -336,10 +352,14 @@ def may_be_proxy(cause: Cause) -> bool:
 def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_failure: Failure | None) -> Failure:
     """Return why the WebSocket could not be opened, given the result of a REST request for the status.
 
-    It is `SOCKET_BLOCKED` if only the WebSocket fails; otherwise the gateway's own reason, or that of the WebSocket.
+    Args:
+        socket_failure: How opening the WebSocket failed.
+        status: The HTTP status of the REST request, None without a response.
+        rest_failure: How the REST request failed; None if it succeeded.
 
-    status:       the HTTP status of the REST request, None without a response
-    rest_failure: None if the request succeeded
+    Returns:
+        A `SOCKET_BLOCKED` failure if REST works; `rest_failure` if it is the gateway's own refusal; otherwise
+        `socket_failure`.
     """
     if rest_failure is None:
         # The response refutes every diagnosis that is about the whole address.

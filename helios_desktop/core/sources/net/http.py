@@ -36,12 +36,18 @@ _READ_BYTES: Final = 256 * 1024
 class HttpClient:
     """Sends requests to one server. Create it on a running event loop, and `close` it.
 
-    A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a
-    server. Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
+    A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a server.
+    Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
 
-    With `keeps_cookies`, it returns cookies, so that a load balancer keeps it on one node. They stay in memory.
+    Args:
+        endpoint: The server and its TLS settings. The credentials are not added to requests automatically.
+        reuses_connections: Keep connections open between requests.
+        keeps_cookies: Send cookies back, so that a load balancer keeps the client on one node. They stay in memory.
+        middlewares: The aiohttp middlewares for every request.
+        traces: The aiohttp trace hooks for every request.
 
-    redactor: knows the credentials, the cookies and the password of the proxy. Add each token that is sent
+    Attributes:
+        redactor: Knows the credentials, the cookies and the password of the proxy. Add each token that is sent.
     """
 
     def __init__(
@@ -93,9 +99,17 @@ class HttpClient:
     async def request(
         self, method: str, path: str, timeout_s: float, *, has_secret: bool = True, **options: Any
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request with these options of aiohttp, and yield the response.
+        """Send a request, and yield the response. An HTTP error status alone raises nothing.
 
-        The time limit includes reading it. Raises `CallError`, also if reading fails.
+        Args:
+            method: The HTTP method.
+            path: The path below the address, with a leading slash.
+            timeout_s: The limit for the request and the whole `async with` block.
+            has_secret: Whether the request has a password or token, and so must not cross the network unencrypted.
+            **options: Passed to `aiohttp.ClientSession.request`.
+
+        Raises:
+            CallError: Sending the request or reading the response failed.
         """
         async with (
             self._route(timeout_s, has_secret=has_secret) as (session, route),
@@ -107,9 +121,18 @@ class HttpClient:
     async def open_socket(
         self, url: str, timeout_s: float, *, has_secret: bool, **options: Any
     ) -> aiohttp.ClientWebSocketResponse:
-        """Open a WebSocket of this server with these options of aiohttp. Raises `CallError`.
+        """Open a WebSocket, which the caller must close.
 
         aiohttp follows a redirect here, unless one of the `middlewares` rejects it.
+
+        Args:
+            url: The complete `ws://` or `wss://` URL on this server.
+            timeout_s: The limit until the socket is open.
+            has_secret: Whether the request has a token, and so must not cross the network unencrypted.
+            **options: Passed to `aiohttp.ClientSession.ws_connect`.
+
+        Raises:
+            CallError: The connection or the upgrade failed.
         """
         async with self._route(timeout_s, has_secret=has_secret) as (session, route):
             opened: aiohttp.ClientWebSocketResponse = await session.ws_connect(url, **route, **options)
@@ -117,7 +140,7 @@ class HttpClient:
             return opened
 
     def drop_cookies(self) -> None:
-        """Let a load balancer choose another node."""
+        """Delete all cookies, so that a load balancer can choose another node."""
         self._cookies.clear()
 
     def _check_cookies(self) -> None:
@@ -128,7 +151,7 @@ class HttpClient:
             self.redactor.set_cookies(cookies)
 
     def describe_page(self, text: str, body: str) -> str:
-        """Return the text of a failure with the title of its web page, and the proxy that may have sent that."""
+        """Return the failure detail `text`, plus the title of the HTML `body` and any proxy that may have sent it."""
         title = detail_of(self.redactor.detail(page_title(body)), _MAX_TITLE_CHARACTERS)
         return (text if title in text else f"{text}: “{title}”") + through(self._reading_proxy())
 

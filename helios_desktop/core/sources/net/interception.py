@@ -31,9 +31,11 @@ def page_title(body: str) -> str:
 def interception(status: int, location: str = "", host: str = "", *, is_foreign: bool) -> Failure | None:
     """Return the failure for a response of a proxy; None if the response does not show that there is one.
 
-    location:   the header of a redirect. Only its scheme and host are shown, since the rest can contain a secret
-    host:       the host that got the request, if that was not encrypted
-    is_foreign: the server does not send responses of this form, such as web pages
+    Args:
+        status: The HTTP status of the response.
+        location: The `Location` header. Only its scheme and host are shown, since the rest can contain a secret.
+        host: The host that got the request if the request was unencrypted; otherwise "".
+        is_foreign: The server does not send responses of this form, such as web pages.
     """
     text = status_text(status)
     if 300 <= status < 400:

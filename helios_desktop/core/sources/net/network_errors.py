@@ -25,9 +25,12 @@ _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAI
 
 
 def failure_of_request(error: BaseException, address: Address, proxy: Proxy | None) -> Failure:
-    """Return the failure for an error of a request to `address`, which went through `proxy` if it is not None.
+    """Return the failure for an exception of an HTTP request.
 
-    An error of another kind is raised again.
+    Args:
+        error: An error of aiohttp, ssl or the system. Any other exception is raised again.
+        address: The server that the request was for.
+        proxy: The proxy that the request went through; None for a direct connection.
     """
     if proxy is None:
         return failure_of_error(error, address)
@@ -83,7 +86,7 @@ def _tunnel_doubt(cause: Cause, address: Address) -> Diagnosis:
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
-    """Return the error of ssl that this is or wraps, None if there is none."""
+    """Return the innermost `SSLError` in the chain of causes; None if there is none, or it only reports an EOF."""
     found = None
     while error is not None:
         found = error if isinstance(error, ssl.SSLError) else found

@@ -66,7 +66,7 @@ def proxy_of(address: Address) -> Proxy | None:
 
 
 def through(proxy: Proxy | None) -> str:
-    """Return the end of a detail if either the server or this proxy can be at fault; "" without a proxy."""
+    """Return a suffix for a failure's detail, like ", through the proxy in https_proxy"; "" without a proxy."""
     return "" if proxy is None else f", through the proxy in {proxy.variable}"
 
 
@@ -84,7 +84,7 @@ def _find_as_curl(address: Address) -> tuple[str, str]:
 
 
 def matches(host: str, entry: str) -> bool:
-    """Return whether an entry is the host, its domain or its network."""
+    """Return whether an entry of `no_proxy` is the host itself, a parent domain, or a CIDR network that contains it."""
     try:
         ip = ip_address(host)
     except ValueError:

@@ -57,8 +57,12 @@ _REFUSED_SSH_LOGINS: Final = frozenset({Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Ca
 class Backoff:
     """Computes when to retry: exponential backoff with full jitter.
 
-    failures: how many attempts have failed in a row
-    retry_ns: when the next attempt starts
+    Args:
+        rng: The source of the jitter.
+
+    Attributes:
+        retry_ns: When the next attempt starts, by the clock of `now_ns`; 0 until one is scheduled.
+        failures: How many attempts have failed in a row.
     """
 
     def __init__(self, rng: random.Random) -> None:
@@ -74,12 +78,12 @@ class Backoff:
         self._wait(now_ns + int(retry_after_s * NS), FIRST_BACKOFF_S, window_s)
 
     def after_rate_limit(self, now_ns: int) -> None:
-        """Count a failure that this client caused by sending too much, and wait long."""
+        """Count a failure that this client caused by sending too much, and schedule a retry in 15 to 30 s."""
         self.failures += 1
         self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
 
     def after_suspension(self, now_ns: int) -> None:
-        """Retry soon: this machine was suspended, which says nothing about the gateway."""
+        """Schedule a retry in 1 to 2 s, without counting a failure: this machine slept, and the gateway may be fine."""
         self._wait(now_ns, FIRST_BACKOFF_S, 2 * FIRST_BACKOFF_S)
 
     def _wait(self, from_ns: int, min_s: float, max_s: float) -> None:
@@ -108,9 +112,16 @@ class Retries:
         self._login_attempts = 0
 
     def on_change(self, session: str, change: ConnectionChange, now_ns: int) -> ConnectionChange:
-        """Apply a change of a session's connection, and return it as it is recorded and shown.
+        """Apply a change of a session's connection, and schedule a retry if it is a rejection.
 
-        A rejection that will be retried becomes a backoff, with the time of the next attempt.
+        Args:
+            session: The session's name, which is its key in `waiting`.
+            change: The change as the session has announced it.
+            now_ns: The current time.
+
+        Returns:
+            The change to record and show. A rejection that will be retried becomes a backoff, with the time of the next
+            attempt.
         """
         is_open = change.phase in RECEIVING
         self._is_proven = self._is_proven or is_open
@@ -131,7 +142,7 @@ class Retries:
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
-        """Return the sessions that must try again now."""
+        """Return the names of the sessions to reconnect now, and postpone their next turn by `MAX_LOGIN_RETRY_S`."""
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:
             # In case it fails in the same way, and so announces no change.
@@ -162,7 +173,12 @@ def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether somebody probably has to change something. The session then stops, and `Retries` restarts it."""
+    """Return whether somebody probably has to change something. The session then stops, and `Retries` restarts it.
+
+    Args:
+        cause: Why the connection failed.
+        has_worked: The session has received data before, so a response of the wrong server counts as temporary.
+    """
     return cause in _REJECTIONS or (cause in _REJECTIONS_AT_FIRST and not has_worked)
 
 

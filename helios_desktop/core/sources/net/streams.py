@@ -30,7 +30,13 @@ END_OF_HEADERS: Final = b"\r\n\r\n"
 
 
 class Receiver(asyncio.Protocol):
-    """Keeps the first bytes that arrive on a stream, and how it ended."""
+    """Keeps the first bytes that arrive on a stream, and how it ended.
+
+    Attributes:
+        received: The first 64 KiB at most.
+        is_lost: Whether the connection has ended.
+        error: The error that ended the connection; None while it is open, or after a clean close.
+    """
 
     def __init__(self) -> None:
         self.received = b""
@@ -49,7 +55,7 @@ class Receiver(asyncio.Protocol):
         self._changed.set()
 
     async def wait_for(self, mark: bytes = b"") -> None:
-        """Wait until these bytes have arrived, or any if they are empty; or until nothing more can be kept."""
+        """Wait until `mark` has arrived (any data if it is empty), the connection ends, or the buffer is full."""
         while not (
             self.is_lost or (self.received and mark in self.received) or len(self.received) == _MAX_RECEIVED_BYTES
         ):
@@ -60,9 +66,20 @@ class Receiver(asyncio.Protocol):
 async def open_stream(
     address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None = None, server_name: str = ""
 ) -> asyncio.Transport:
-    """Connect `protocol` to a server, without a time limit. It uses TLS only with `tls`, whatever the address says.
+    """Connect to a server, through the environment's proxy if there is one. There is no time limit.
 
-    Raises `CallError` if a proxy fails, otherwise one of `CONNECT_ERRORS`.
+    Args:
+        address: The server. Its scheme does not turn on TLS.
+        protocol: Receives the data.
+        tls: The TLS context; None for an unencrypted stream.
+        server_name: The name that the server's certificate must have. It is used only with `tls`.
+
+    Returns:
+        The open transport, which the caller must close.
+
+    Raises:
+        CallError: The proxy failed.
+        OSError: The connection or the handshake failed. Catch `CONNECT_ERRORS` to cover invalid host names, too.
     """
     proxy = proxy_of(address)
     if proxy is None:

@@ -34,10 +34,12 @@ class TrustError(ValueError):
 class Tls:
     """The TLS settings for the servers of one cluster. Files are in PEM format, "" for none.
 
-    ca_file:      certificates to trust instead of the system's
-    cert_file:    the client certificate; key_file: its private key, "" if that is in `cert_file`
-    server_name:  the name in the servers' certificates, "" for the host of each address
-    skips_verify: accept any certificate, so that anyone on the network path can pose as the server
+    Attributes:
+        ca_file: Certificates to trust instead of the system's.
+        cert_file: The client certificate.
+        key_file: The client's private key; "" if it is in `cert_file`.
+        server_name: The name in the servers' certificates, "" for the host of each address.
+        skips_verify: Accept any certificate, so that anyone on the network path can pose as the server.
     """
 
     ca_file: str = ""
@@ -63,7 +65,13 @@ class Tls:
         """Return the context for a new connection. It is the same object until one of the files changes.
 
         Certificate and key are never renewed at the same instant. So if the files cannot be loaded, the last context
-        stays in use. If there is none, raises `TrustError`.
+        stays in use.
+
+        Args:
+            protocol: The ALPN protocol to offer: `HTTP_1` or `HTTP_2`.
+
+        Raises:
+            TrustError: The files cannot be loaded, and there is no earlier context.
         """
         version = tuple(_version(path) for path in (self.ca_file, self.cert_file, self.key_file) if path)
         tried, context = self._contexts.get(protocol, (None, None))

@@ -27,7 +27,13 @@ _ANY_SERVER: Final = Tls(skips_verify=True)
 
 
 async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
-    """Return the failure for an error while connecting. This takes up to `PROBE_TIMEOUT_S`."""
+    """Return the failure for a connection error. This may connect again, for up to `PROBE_TIMEOUT_S`.
+
+    Args:
+        error: An error of aiohttp, ssl or the system. Any other exception is raised again.
+        address: The server.
+        tls: The settings of the failed attempt.
+    """
     inner, problem = ssl_error_in(error), None
     if inner is not None and (reason := verify_failure(inner)):
         problem = await _server_problem(reason, address, tls)
@@ -39,7 +45,16 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 
 
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
-    """Return why a server has closed a new connection without a response; None if that is not because of TLS."""
+    """Connect again to find out why a server has closed a new connection without a response.
+
+    Args:
+        address: The server.
+        tls: The settings of the failed attempt.
+        protocol: The ALPN protocol to offer.
+
+    Returns:
+        The failure if the port requires TLS, or the server rejects the client's certificate; otherwise None.
+    """
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S + REJECTION_WITHIN_S):
             if address.is_encrypted:
@@ -54,9 +69,21 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
 
 
 async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
-    """Return why the server rejects this client, None if it does not. Raises like `open_stream`.
+    """Connect to test whether the server rejects the client's certificate, or the lack of one.
 
     With TLS 1.3, that happens after the handshake. A client that writes then often sees only a broken pipe.
+
+    Args:
+        address: The server.
+        tls: The settings to test.
+        protocol: The ALPN protocol to offer.
+
+    Returns:
+        Why the server rejects this client; None if it does not.
+
+    Raises:
+        CallError: The proxy failed.
+        OSError: The connection failed for another reason. Catch all of `CONNECT_ERRORS`.
     """
     receiver, since_s = Receiver(), time.monotonic()
     try:
@@ -75,7 +102,16 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
 
 
 def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failure | None:
-    """Return why the server has rejected this client, if the error is its alert. It does not connect."""
+    """Explain a server's TLS alert about the client certificate, without connecting.
+
+    Args:
+        error: The error that ended the connection, if any.
+        address: The server, for the message.
+        tls: The settings that were used.
+
+    Returns:
+        The failure; None if `error` is not such an alert.
+    """
     return _failure(address, *_client_problem(tls)) if _is_rejection(error, tls) else None
 
 

@@ -17,9 +17,13 @@ _MAX_NAME_CHARACTERS: Final = 64
 class X509(NamedTuple):
     """A certificate. All its texts are printable and short.
 
-    subject, issuer:          the common name, otherwise the organisation
-    valid_from_s, expires_s:  seconds since the epoch
-    hosts:                    the DNS names and IP addresses that it is for
+    Attributes:
+        subject: The owner's common name, otherwise the organisation.
+        issuer: The CA's common name, otherwise the organisation.
+        valid_from_s: The start of the validity, in seconds since the epoch.
+        expires_s: The end of the validity, in seconds since the epoch.
+        hosts: The DNS names and IP addresses among the subject alternative names.
+        is_for_clients: Whether the extended key usage is absent, or allows client authentication.
     """
 
     subject: str

@@ -22,9 +22,15 @@ class NatsAccess:
 
 
 async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
-    """Return how to connect to these servers. Raises `ValueError` with a sentence.
+    """Parse the addresses of NATS, and look up the login.
 
-    The password or token is the secret of `nats`, from the keyring or the credentials of the service.
+    Args:
+        servers: Addresses separated by commas, such as `nats://user@10.0.0.1:4222` or `tls://host`.
+        secrets: The keyring or the credentials of the service. The password of `nats` is used if an address names a
+            user, otherwise the token of `nats`.
+
+    Raises:
+        ValueError: An address is invalid or contains a password. The text is a message for the user.
     """
     urls, user = [], ""
     for text in servers.split(","):

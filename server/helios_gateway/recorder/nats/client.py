@@ -110,9 +110,15 @@ def cancellable() -> Iterator[None]:
 
 
 class NatsConnection:
-    """A client that reconnects by itself, and knows why it fails.
+    """A connection to NATS that reconnects by itself, and knows why it fails.
 
-    error: the last failure; its user resets it when all is well
+    Args:
+        access: The servers and the login.
+        allows_plain_text: Whether a password or token can be sent to another machine without TLS.
+
+    Attributes:
+        client: The current client, which `open` can replace.
+        error: The last failure, or None. The caller resets it after a success.
     """
 
     def __init__(self, access: NatsAccess, *, allows_plain_text: bool) -> None:
@@ -162,7 +168,7 @@ class NatsConnection:
             self.client.abort()
 
     async def on_error(self, error: Exception) -> None:
-        """Remember a failure, unless it says less than the one before."""
+        """Store a failure in `error`. A timeout or a reset does not replace an earlier failure, which says more."""
         task = asyncio.current_task()
         if task is not None and task.cancelling():
             raise asyncio.CancelledError  # `connect` can forget that (see `cancellable`), and would try again forever

@@ -49,7 +49,9 @@ _log = logging.getLogger(__name__)
 class Peers:
     """The other recorders that are alive. Times are by the monotonic clock of this process.
 
-    changed: the clusters whose watchers have changed; its user clears it
+    Attributes:
+        live: What each recorder has published, by the recorder's name.
+        changed: The clusters whose watchers have changed. The caller clears the set.
     """
 
     def __init__(self) -> None:
@@ -59,7 +61,13 @@ class Peers:
         self._checked_s = math.inf
 
     def renew(self, name: str, data: bytes, now_s: float) -> None:
-        """Apply a value of a recorder's key. If it is empty or damaged, the recorder is not relied on."""
+        """Apply a new value of a recorder's key.
+
+        Args:
+            name: The recorder's name.
+            data: Its packed `Presence`. An empty or damaged value removes the recorder from `live`.
+            now_s: When the value was received.
+        """
         if name not in self._seen or self._seen[name][0] != data:
             before = self.live.pop(name).watched if self._seen.pop(name, None) else {}
             with suppress(SharingError):
@@ -79,14 +87,23 @@ class Peers:
 
 
 class Coordinator:
-    """This recorder's part in watching `clusters`, which are keyed by their names in NATS.
+    """Divides the clusters with the other recorders through NATS, and watches this recorder's share.
 
-    problem:     why NATS cannot be used, and what to do; "" if it can. It names addresses
-    is_starting: the other recorders are not known yet
+    Args:
+        access: The servers of NATS and the login.
+        configs: All clusters that this recorder can watch.
+        settings: The file with the alert settings and the retention limits.
+        address: Where this recorder listens, which distinguishes it from other recorders on its machine.
+
+    Attributes:
+        name: This recorder's name in NATS.
+        clusters: The clusters by their names in NATS, in the order of `configs`.
+        problem: Why NATS cannot be used, and what to do; "" if it can be used. The text contains addresses.
+        is_starting: Whether the other recorders are still unknown.
     """
 
     def __init__(self, access: NatsAccess, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
-        """`address` is where this recorder listens, which distinguishes it from others on its machine."""
+        """Create the clusters. Nothing connects to NATS until `run` is called."""
         self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
         self.problem, self.is_starting = "", True
         self._nats = NatsConnection(access, allows_plain_text=all(config.allows_plain_text for config in configs))
@@ -128,7 +145,15 @@ class Coordinator:
         return watchers(cluster, self._peers.live)
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
-        """Return another recorder's response about the "overview" or the "recording". Raises `FAILURES`."""
+        """Send a request to another recorder, and return its response. Raises one of `FAILURES`.
+
+        Args:
+            recorder: A name from `other_watchers`.
+            subject: "overview" returns the result of `pack_overview`. "recording" makes the recorder store its latest
+                recording in NATS, and has an empty response.
+            cluster: The cluster's name in NATS, from `shared_name`.
+            timeout_s: How long to wait for the response.
+        """
         return (await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)).data
 
     async def _keep_divided(self) -> None:

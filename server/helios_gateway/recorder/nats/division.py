@@ -13,7 +13,9 @@ WATCHERS: Final = 2
 class Standing(NamedTuple):
     """How well a recorder knows a cluster that it watches. Greater is better.
 
-    is_warm: it has watched for long enough to have found the faults that began before
+    Attributes:
+        has_data: Whether the recorder knows the cluster's current state.
+        is_warm: Whether the recorder has watched for long enough to have found the faults that began before.
     """
 
     has_data: bool = False
@@ -21,17 +23,27 @@ class Standing(NamedTuple):
 
 
 class Presence(Struct, frozen=True):
-    """What a live recorder publishes. `configuration` is a digest of the names of all clusters that it can watch."""
+    """What a live recorder publishes.
+
+    Attributes:
+        configuration: A digest of the names of all clusters that the recorder can watch.
+        watched: How well the recorder knows each cluster that it is responsible for, by the cluster's name in NATS.
+    """
 
     configuration: str
     watched: dict[str, Standing]
 
 
 def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
-    """Return whether `recorder`, which is in `live` and has the cluster in its configuration, must watch it.
+    """Return whether a recorder must watch a cluster.
 
-    It starts if it is among the first two by rendezvous hashing, of the recorders that are known to have the cluster.
-    It stops only when two before it know the cluster as well as it does.
+    A recorder starts if it is among the first two by rendezvous hashing, of the recorders that are known to have the
+    cluster. It stops only when two higher-ranked recorders know the cluster at least as well.
+
+    Args:
+        recorder: The name of a recorder that has the cluster in its configuration.
+        cluster: The cluster's name in NATS, from `shared_name`.
+        live: All live recorders by name, including `recorder`.
     """
     own, own_rank = live[recorder], _rank(recorder, cluster)
 

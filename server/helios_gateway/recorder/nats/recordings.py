@@ -101,7 +101,17 @@ class SharedRecordings:
                 await asyncio.sleep(4 * (time.monotonic() - began_s))  # leaves most of the core to the monitors
 
     async def store(self, cluster: str, journal: Path, hour: int) -> bool:
-        """Add what the journal has of an hour to the stored one. Return True if that was not needed. Logs failures."""
+        """Merge one hour of the journal into the recording in NATS. Failures are logged.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster.
+            hour: The number of the hour since the epoch.
+
+        Returns:
+            True if there was nothing to add. False after a failure, and also after an upload: another recorder may have
+            overwritten it, so a later call must confirm it.
+        """
         within = hour * HOUR_NS, (hour + 1) * HOUR_NS
         try:
             if not (own := await in_thread(partial(_spans, journal, *within))):
@@ -120,9 +130,20 @@ class SharedRecordings:
         return False
 
     async def find(self, cluster: str, journal: Path, since_ns: int, until_ns: int, target: Path) -> bool:
-        """Write what the journal and NATS have of that time to a new file. Return False if that is nothing.
+        """Join a time range from the journal and from NATS into a new file. Without NATS, only the journal is used.
 
-        Without NATS, the journal is used alone. Raises OSError.
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster, which need not exist.
+            since_ns: The start of the range, in nanoseconds since the epoch.
+            until_ns: The end of the range, exclusive.
+            target: The file to create.
+
+        Returns:
+            False if nothing was recorded in the range.
+
+        Raises:
+            OSError: The journal cannot be read, or the file cannot be written.
         """
         with tempfile.TemporaryDirectory() as folder:
             stored = []
@@ -186,7 +207,7 @@ class SharedRecordings:
 
 
 async def is_complete(journal: Path, since_ns: int, until_ns: int) -> bool:
-    """Return whether a journal can be read, and has recorded that time without a gap."""
+    """Return whether `journal` can be read, and covers [since_ns, until_ns) without a gap of more than 3 s."""
     with suppress(RecordingError):
         return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)
     return False

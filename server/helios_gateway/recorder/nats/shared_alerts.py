@@ -35,9 +35,14 @@ _log = logging.getLogger(__name__)
 class SharedAlerts:
     """Keeps the log of a notifier and its key in NATS equal.
 
-    A write needs no lock: each watcher merges every value, and writes again if that lacks something.
+    A write needs no lock: each watcher merges every value, and writes again if the value lacks something.
 
-    is_loading: the first attempt to read the key is not over, so the notifier's log can be out of date
+    Args:
+        bucket: The bucket of the notification logs.
+        key: The cluster's name in NATS.
+
+    Attributes:
+        is_loading: True until the first attempt to read the key is over. The notifier's log can be stale meanwhile.
     """
 
     def __init__(self, bucket: Bucket, key: str) -> None:

@@ -56,11 +56,23 @@ class CoordinatorView(Protocol):
         """Return the other recorders that watch a cluster."""
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
-        """Return another recorder's response."""
+        """Send a request to another recorder, and return its response. See `Coordinator.ask`."""
 
 
 class SharedCluster(ObservedCluster):
-    """`Coordinator` sets `is_assigned` and `has_lease`, and calls `reconcile`. `key` is the cluster's name in NATS."""
+    """A real cluster that this recorder watches only while the cluster is assigned to it, or has clients here.
+
+    Args:
+        config: The cluster's name, addresses and login.
+        settings: The file with the alert settings and the retention limits.
+        coordinator: Sets `is_assigned` and `has_lease`, and calls `reconcile`.
+
+    Attributes:
+        key: The cluster's name in NATS.
+        journal: The path of the local journal.
+        is_assigned: Whether this recorder should be one of the cluster's watchers.
+        has_lease: Whether this recorder is the watcher that sends the alerts.
+    """
 
     def __init__(self, config: ClusterConfig, settings: SettingsFile, coordinator: CoordinatorView) -> None:
         super().__init__(config, settings)
@@ -104,7 +116,7 @@ class SharedCluster(ObservedCluster):
         self._coordinator.active.add(self)
 
     def reconcile(self) -> bool:
-        """Start and stop what is due. Return False if nothing runs any more."""
+        """Start or stop monitor and alerts, as the assignment and clients require. Return whether a monitor runs."""
         self.shared_alerts.check()
         if self.is_assigned and not self.is_mine:
             self._mine_since_s = time.monotonic()
@@ -148,7 +160,7 @@ class SharedCluster(ObservedCluster):
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
-        """Write what any recorder has of that time to a new file. Return False if that is nothing. Raises OSError."""
+        """Like `ObservedCluster.write_recording`, but fill gaps from the recordings of the other recorders."""
         now_ns = time.time_ns()
         await self._flush_recording()
         if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):

@@ -34,7 +34,14 @@ _decoder: Final = msgspec.json.Decoder(_SharedOverview)
 
 
 def pack_overview(state: ClusterState, now_ns: int, overview: Overview, failed: Iterable[Check]) -> bytes:
-    """Return the input of `describe_shared`. `failed` are this recorder's checks for the cluster."""
+    """Return the compressed data from which another recorder builds its page with `describe_shared`.
+
+    Args:
+        state: The cluster's current state.
+        now_ns: The monitor's current time.
+        overview: Provides the latest incidents.
+        failed: The checks that fail for the cluster in this recorder.
+    """
     rows, is_reading = overview.rows()
     return pack(
         _SharedOverview(store(state), now_ns, list(map(_without_evidence, rows)), is_reading, frozenset(failed))
@@ -48,7 +55,16 @@ def _without_evidence(row: IncidentRow) -> IncidentRow:
 
 
 def describe_shared(data: bytes, config: ClusterConfig, recorder: str) -> dict[str, Any]:
-    """Return the page's data from the response of `recorder`. Raises `SharingError`."""
+    """Return the page's data, as from `Overview.describe`, for a cluster that another recorder watches.
+
+    Args:
+        data: The other recorder's result of `pack_overview`, which is not trusted.
+        config: This recorder's configuration of the cluster.
+        recorder: The other recorder's name, for the text of `problems`.
+
+    Raises:
+        SharingError: The data is damaged.
+    """
     shared = unpack(data, _decoder, "the overview")
     try:
         state = restore(shared.checkpoint)

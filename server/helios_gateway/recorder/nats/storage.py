@@ -37,7 +37,16 @@ def pack(content: Any) -> bytes:
 
 
 def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
-    """Return what was packed. Raises `SharingError`, which calls it `what`."""
+    """Decompress and decode a value from NATS.
+
+    Args:
+        data: A result of `pack`, which is not trusted.
+        decoder: The decoder for the expected type.
+        what: The subject of the error message, such as "the overview".
+
+    Raises:
+        SharingError: The data is damaged.
+    """
     try:
         return decoder.decode(decompress(data, _MAX_BYTES))
     except (zlib.error, *DECODE_ERRORS):
@@ -48,6 +57,11 @@ class Bucket:
     """A key-value bucket. The methods raise `FAILURES`.
 
     Unlike nats-py's `KeyValue`, it can write before JetStream has responded: subscribers of `subjects` get the value.
+
+    Args:
+        connection: The connection to NATS.
+        name: The bucket's name. `repair` creates the bucket.
+        ttl_s: How long a new bucket keeps each value; None for no limit.
     """
 
     def __init__(self, connection: NatsConnection, name: str, ttl_s: float | None = None) -> None:
@@ -75,7 +89,7 @@ class Bucket:
             return b""
 
     async def put(self, key: str, value: bytes, timeout_s: float) -> int:
-        """Store a value, and return its revision."""
+        """Store `value` under `key`, wait up to `timeout_s` for JetStream's confirmation, and return the revision."""
         try:
             return int((await self._nats.jetstream().publish(f"$KV.{self._name}.{key}", value, timeout_s)).seq)
         except FAILURES:

@@ -36,11 +36,20 @@ MEMBERSHIP_RETRY_S: Final = 0.2
 
 
 class RaftCluster:
-    """The nodes, with one network and one event queue.
+    """The nodes of a simulation and their network. The constructor starts the nodes.
 
-    servers:      the nodes by name, running or not
-    events:       those that `take_events` has not returned yet
-    on_committed: called with the entries that a leader has committed
+    Args:
+        event_queue: The simulated clock and its scheduled actions.
+        rng: The source of randomness for the nodes and the network.
+        nodes: The number of nodes, which are named node1, node2 and so on.
+        settings: The timing and limits of each server.
+        network_profile: The properties of the network without faults.
+        raft_class: `Raft`, or a subclass in a test.
+
+    Attributes:
+        servers: The nodes by name, running or not.
+        events: The events that `take_events` has not returned yet.
+        on_committed: Called with the entries that a leader has committed.
     """
 
     def __init__(
@@ -164,7 +173,11 @@ class RaftCluster:
                 self.network.set_loss(self._link(node), loss)
 
     def start(self, node: str, *, empty_disk: bool = False) -> None:
-        """Start a stopped node."""
+        """Start a stopped node. With `empty_disk`, it has lost its term, its vote and its log.
+
+        Raises:
+            FaultError: The node does not exist, or is already running.
+        """
         server = self._server(node)
         if server.raft is not None:
             raise FaultError("node", f"{node} is already running")
@@ -176,13 +189,25 @@ class RaftCluster:
         server.start()
 
     def stop(self, node: str, reason: str) -> None:
-        """Stop a running node. `reason` is that of `Stopped`."""
+        """Stop a running node. `reason` is "stop", "crash" or "removed".
+
+        Raises:
+            FaultError: The node does not exist, or is not running.
+        """
         if self._server(node).raft is None:
             raise FaultError("node", f"{node} is not running")
         self.servers[node].stop(reason)
 
     def add(self, node: str | None = None, *, is_started: bool = True) -> str:
-        """Start a new node, request its membership, and return its name."""
+        """Create a node, request its membership, and return its name.
+
+        Args:
+            node: A name such as "node4"; None for the first free name.
+            is_started: False adds a member whose process does not run.
+
+        Raises:
+            FaultError: The node already exists, or the cluster has `MAX_MEMBERS` nodes.
+        """
         if node is None:
             node = next(name for name in (f"node{number}" for number in range(1, 1000)) if name not in self.servers)
         if node in self.servers:

@@ -31,7 +31,8 @@ ERRORS_UNTIL_UNREACHABLE: Final = 3
 class RunHistory:
     """The runs of a node's process.
 
-    last_leader_s: when the node was last known to be leader in this run; None if it was not
+    Attributes:
+        last_leader_s: When the node last gained or lost the leadership in this run; None if it has not been leader.
     """
 
     def __init__(self) -> None:
@@ -52,14 +53,27 @@ class RunHistory:
         self.last_leader_s = None
 
     def role_changed(self, now: float, old: RaftState, new: RaftState, term: int) -> None:
-        """Record a change of role, if the node gains or loses the leadership."""
+        """Record a change of role, if the node gains or loses the leadership.
+
+        Args:
+            now: The current time, in simulated seconds.
+            old: The previous role.
+            new: The new role.
+            term: The node's current term.
+        """
         if RaftState.LEADER in (old, new):
             self.last_leader_s = now
             kind, reason = ("election", "won election") if new is RaftState.LEADER else ("demote", "lost leadership")
             self._events.append(SimulatedUptimeEvent(now, kind, term, reason))
 
     def stopped(self, now: float, term: int, reason: str) -> None:
-        """Record the end of the process, with the same `reason` as in `Stopped`."""
+        """Record the end of the process.
+
+        Args:
+            now: The current time, in simulated seconds.
+            term: The node's current term.
+            reason: "stop", "crash" or "removed".
+        """
         self._sessions[-1] = replace(self._sessions[-1], end_s=now, end_reason=reason)
         self._events.append(SimulatedUptimeEvent(now, "crash" if reason == "crash" else "stop", term, reason))
 
@@ -78,7 +92,7 @@ class RpcTimings:
         self.hung_since: deque[float] = deque(maxlen=10 * MAX_SAMPLES)
 
     def add(self, duration_s: float, now: float) -> None:
-        """Record a completed round trip. With each, two of the requests that hung would end, too."""
+        """Record a round trip that ended at `now`. Up to two timed-out requests also end, and are added to `waited`."""
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
         self.count += 1
@@ -91,7 +105,13 @@ class RpcTimings:
 
 
 def rpc_record(count: int, error_count: int, recent_ms: Sequence[float]) -> RpcRecord:
-    """Return the statistics of these round trips, which are the latest of `count`, oldest first."""
+    """Return the statistics of round trips.
+
+    Args:
+        count: The total number of completed round trips.
+        error_count: The total number of requests without a reply in time.
+        recent_ms: The durations of the latest round trips, oldest first. If empty, all but `error_count` is 0.
+    """
     if not recent_ms:
         return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count)
     ms = sorted(recent_ms)

@@ -13,7 +13,8 @@ Argument = TypeVar("Argument")
 class EventQueue:
     """Runs scheduled actions in the order of their times; actions with the same time run in the order of scheduling.
 
-    now: the current time, in simulated seconds
+    Attributes:
+        now: The current time, in simulated seconds.
     """
 
     def __init__(self) -> None:
@@ -40,11 +41,12 @@ class EventQueue:
 class NetworkProfile(Struct, frozen=True):
     """The properties of the network without injected faults.
 
-    delay_s:     minimum time from one server to another
-    jitter_s:    maximum additional time; most messages take much less, so that some overtake others
-    loss:        share of messages that are dropped, 0 to 1
-    duplication: share of messages that arrive twice, 0 to 1
-    bytes_per_s: bandwidth for snapshots
+    Attributes:
+        delay_s: The minimum time from one server to another.
+        jitter_s: The maximum additional time. Most messages take much less, so that some overtake others.
+        loss: The share of messages that are dropped, 0 to 1.
+        duplication: The share of messages that arrive twice, 0 to 1.
+        bytes_per_s: The bandwidth for snapshots.
     """
 
     delay_s: float = 0.000_25
@@ -78,7 +80,13 @@ class Network:
         return (sender, receiver) not in self._blocked
 
     def arrivals(self, sender: str, receiver: str, now: float) -> tuple[float, ...]:
-        """Return the times at which a message sent `now` arrives: none, one or two."""
+        """Return the times at which a message arrives: none if it is lost, two if it is duplicated.
+
+        Args:
+            sender: The name of the sending node.
+            receiver: The name of the receiving node.
+            now: When the message is sent, in simulated seconds.
+        """
         jitter = self._random()
         # With the fourth power, most messages are fast and a few are late.
         at_s = now + self._profile.delay_s + self._profile.jitter_s * jitter * jitter * jitter * jitter
@@ -108,7 +116,13 @@ class Network:
         self._update_has_faults()
 
     def set_delay(self, node: str, delay_s: float, jitter_s: float = 0.0) -> None:
-        """Set the additional delay of messages from and to `node`, and its random part. 0 ends the fault."""
+        """Delay the messages from and to a node. If both times are 0, the fault ends.
+
+        Args:
+            node: The node's name, or `ALL_NODES`.
+            delay_s: The time that is added to each message.
+            jitter_s: The maximum of a further, random addition.
+        """
         self._delay_s.pop(node, None)
         if delay_s or jitter_s:
             self._delay_s[node] = (delay_s, jitter_s)

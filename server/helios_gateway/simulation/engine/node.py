@@ -50,14 +50,26 @@ def address_of(node: str) -> str:
 
 
 class SimulatedNode:
-    """A node of the cluster.
+    """A machine with a disk, on which a Raft server can run. The process is stopped until `start`.
 
-    raft:    None while the process is stopped
-    is_frozen: the process is suspended: it keeps its state, and receives later what arrives now
-    storage: survives the process, and even the removal of the node: without its old vote, a node that is added again
-             could vote twice in a term
-    metrics: the latest values that clients have reported
-    disk_delay_s: how long each write to a slow disk takes
+    Args:
+        node: The name, such as "node1".
+        storage: The disk. It survives the process, and even the removal of the node: without its old vote, a node that
+            is added again could vote twice in a term.
+        add_event: Called with each event of the node.
+        on_committed: Called with the entries that the node commits as leader.
+        servers: All nodes by name. The caller keeps the mapping up to date.
+        event_queue: The simulated clock and its scheduled actions.
+        network: Decides when messages arrive.
+        rng: The source of randomness for the server and the speed of the disk.
+        settings: The server's timing and limits.
+        raft_class: `Raft`, or a subclass in a test.
+
+    Attributes:
+        raft: The server; None while the process is stopped.
+        is_frozen: Whether the process is suspended. It keeps its state, and handles arriving messages after `thaw`.
+        metrics: The latest values that clients have reported, by name.
+        disk_delay_s: How long each write to a slow disk takes; 0 for a normal disk.
     """
 
     def __init__(
@@ -109,7 +121,7 @@ class SimulatedNode:
         self.update_timer()
 
     def stop(self, reason: str) -> None:
-        """Stop the process, which must be running. `reason` is that of `Stopped`."""
+        """Stop the process, which must be running. `reason` is "stop", "crash" or "removed"."""
         now = self._event_queue.now
         self.uptime.stopped(now, self.storage.term, reason)
         self.raft = None

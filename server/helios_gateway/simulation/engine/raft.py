@@ -33,10 +33,17 @@ from helios_gateway.simulation.engine.raft_interface import (
 class FollowerProgress:
     """A leader's view of one follower, or of a learner: a new server that receives the log before it can vote.
 
-    last_contact_s:   time of the last reply to an AppendEntries or InstallSnapshot of this term
-    next_snapshot_s:  send no other snapshot before this time, because the first may still be on its way
-    round_started_s:  start of the learner's current catch-up round
-    round_last_index: last index of that round (Raft thesis, 4.2.1); -1 for a voter
+    Args:
+        peer: The follower's name.
+        next_index: The index of the next entry to send.
+        now: The current time, in simulated seconds.
+
+    Attributes:
+        match_index: The highest index that the follower is known to have.
+        last_contact_s: The time of the last reply to an AppendEntries or InstallSnapshot of this term.
+        next_snapshot_s: No other snapshot is sent before this time, because the first may still be on its way.
+        round_started_s: The start of the learner's current catch-up round.
+        round_last_index: The last index of that round (Raft thesis, 4.2.1); -1 for a voter.
     """
 
     def __init__(self, peer: str, next_index: int, now: float) -> None:
@@ -57,9 +64,13 @@ class FollowerProgress:
 class LeaderState:
     """The volatile state of a leader, for one term (Raft paper, figure 2).
 
-    next_quorum_check_s: time of the next check that a majority still responds
-    transfer_target:     server that is to become leader, or "". The leader accepts no requests during a transfer
-    transfer_deadline_s: time at which the transfer is given up
+    Args:
+        progress: The state of replication to each follower and learner, by name.
+        next_quorum_check_s: The time of the next check that a majority still responds.
+
+    Attributes:
+        transfer_target: The server that is to become leader, or "". The leader accepts no requests during a transfer.
+        transfer_deadline_s: The time at which the transfer is given up.
     """
 
     def __init__(self, progress: dict[str, FollowerProgress], next_quorum_check_s: float) -> None:
@@ -69,7 +80,13 @@ class LeaderState:
         self.transfer_deadline_s = 0.0
 
     def add_learner(self, peer: str, last_index: int, now: float) -> None:
-        """Start replicating to a new server. Any previous learner is dropped."""
+        """Start replicating to a new server. Any previous learner is dropped.
+
+        Args:
+            peer: The new server's name.
+            last_index: The last index of the leader's log, which ends the first catch-up round.
+            now: The current time, in simulated seconds.
+        """
         self.remove_peers_except({peer for peer, progress in self.progress.items() if progress.round_last_index < 0})
         self.progress[peer] = progress = FollowerProgress(peer, last_index + 1, now)
         progress.start_round(last_index, now)
@@ -82,7 +99,13 @@ class LeaderState:
             self.transfer_target = ""
 
     def majority_match_index(self, configuration: Configuration, leader: str, last_index: int) -> int:
-        """Return the highest index that is stored on a majority of the voters."""
+        """Return the highest index that is stored on a majority of the voters.
+
+        Args:
+            configuration: The voters.
+            leader: The leader's own name.
+            last_index: The last index of the leader's log.
+        """
         progress = self.progress
         matches = sorted(
             [last_index if voter == leader else progress[voter].match_index for voter in configuration.voters]
@@ -95,11 +118,20 @@ class LeaderState:
 
 
 class Raft:
-    """A running server. Its persistent state is in `storage`.
+    """A running Raft server, which starts as a follower.
 
-    leader:       the known leader of the current term, or ""
-    deadline:     when to call `tick` next
-    leader_state: None unless this server is the leader
+    Args:
+        node: The server's name.
+        storage: The persistent state, which the server changes in place.
+        environment: Sends the server's messages, and is notified of its changes.
+        settings: The timing and limits.
+        rng: Randomises the election timeouts and the snapshot threshold.
+        now: The current time, in simulated seconds.
+
+    Attributes:
+        leader: The leader of the current term; "" if unknown.
+        deadline: When to call `tick` next, in simulated seconds.
+        leader_state: None unless this server is the leader.
     """
 
     def __init__(
@@ -168,10 +200,16 @@ class Raft:
         return True
 
     def change_membership(self, *, voter: str, is_add: bool, now: float, has_learner: bool = True) -> bool:
-        """Add or remove a voter. Call it again until it returns True: then the change is committed.
+        """Add or remove a voter, one change at a time (Raft thesis, chapter 4). Only a leader does anything.
 
-        Only one change is made at a time, and a new voter receives the log first, unless `has_learner` is False. A
-        server that is not the leader does nothing.
+        Args:
+            voter: The server's name.
+            is_add: True adds the server, False removes it.
+            now: The current time, in simulated seconds.
+            has_learner: Whether a new server receives the log before it becomes a voter.
+
+        Returns:
+            True once the change is committed. Until then, repeat the call.
         """
         leader_state = self.leader_state
         if leader_state is None or self.storage.configurations[-1][0] > self.commit_index:

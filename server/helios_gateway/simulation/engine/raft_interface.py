@@ -34,7 +34,10 @@ class Configuration(Struct, frozen=True):
 class LogEntry(Struct, frozen=True, gc=False):
     """An entry of the log.
 
-    command: None for the no-op that a new leader appends first, to commit the entries before it
+    Attributes:
+        term: The term of the leader that created the entry.
+        command: A client's request or a new configuration. None for the no-op that a new leader appends first, to
+            commit the entries before it.
     """
 
     term: int
@@ -44,7 +47,12 @@ class LogEntry(Struct, frozen=True, gc=False):
 class RaftSnapshot(Struct, frozen=True):
     """The state machine after `index`, and what the log needs to continue from there (Raft paper, figure 13).
 
-    values: the latest request per key; shared between servers, so it must not be modified
+    Attributes:
+        index: The index of the last entry that the snapshot includes.
+        term: The term of that entry.
+        configuration: The voters at that entry.
+        values: The latest request per key. It is shared between servers, so it must not be modified.
+        size_bytes: The total size of the values.
     """
 
     index: int
@@ -97,7 +105,16 @@ class RaftLog:
 class Storage:
     """The disk of a server. It survives crashes.
 
-    configurations: the index and value of each configuration in the log that a truncation could restore, oldest first
+    Args:
+        configuration: The first voters; empty for a server that joins an existing cluster.
+
+    Attributes:
+        term: The latest term that the server has seen.
+        voted_for: The candidate that got the vote in this term; "" for none.
+        log: The entries that were not compacted.
+        snapshot: The latest snapshot; at first an empty snapshot with index 0.
+        configurations: The index and value of each configuration that a truncation could restore, oldest first. The
+            last is in use.
     """
 
     def __init__(self, configuration: Configuration) -> None:
@@ -187,12 +204,15 @@ class RaftState(StrEnum):
 class RaftSettings(Struct, frozen=True):
     """The timing and limits of a server.
 
-    election_min_s, election_max_s: the range of the random election timeout
-    snapshot_threshold:             take a snapshot after applying this many entries since the last one
-    trailing_entries:               entries before a snapshot that stay in the log, for followers slightly behind
-    max_append_entries:             the largest number of entries in one AppendEntries request
-    check_quorum:                   a leader steps down without a quorum, and voters that have a leader ignore
-                                        elections. The Go gateway has neither
+    Attributes:
+        heartbeat_s: The period of the leader's heartbeats.
+        election_min_s: The minimum of the random election timeout.
+        election_max_s: The maximum of the random election timeout.
+        snapshot_threshold: The number of applied entries between snapshots. Each server adds up to 40% at random.
+        trailing_entries: How many entries before a snapshot stay in the log, for followers that are slightly behind.
+        max_append_entries: The largest number of entries in one AppendEntries request.
+        check_quorum: Whether a leader steps down without a quorum, and voters that have a leader ignore elections. The
+            Go gateway does neither.
     """
 
     heartbeat_s: float = 0.1
@@ -205,7 +225,18 @@ class RaftSettings(Struct, frozen=True):
 
 
 class AppendEntries(Struct, frozen=True, gc=False):
-    """Replicates entries. Without entries it is a heartbeat."""
+    """A leader's request to replicate entries (Raft paper, figure 2).
+
+    Attributes:
+        sender: The name of the sending node.
+        receiver: The name of the receiving node.
+        term: The sender's current term.
+        request_id: Identifies the request among those of its sender. The reply repeats it.
+        prev_index: The index of the entry before `entries`.
+        prev_term: The term of that entry.
+        entries: The entries to store; empty for a heartbeat.
+        commit_index: The leader's commit index.
+    """
 
     sender: str
     receiver: str
@@ -220,7 +251,13 @@ class AppendEntries(Struct, frozen=True, gc=False):
 class AppendReply(Struct, frozen=True, gc=False):
     """The reply to `AppendEntries`.
 
-    index: the last index up to which the logs match; after a failure, the next index that the leader should try
+    Attributes:
+        sender: The name of the sending node.
+        receiver: The name of the receiving node.
+        term: The sender's current term.
+        request_id: The id of the request.
+        is_success: Whether the follower accepted the request.
+        index: The last index up to which the logs match. After a failure, the `prev_index` that the leader should try.
     """
 
     sender: str
@@ -234,7 +271,14 @@ class AppendReply(Struct, frozen=True, gc=False):
 class RequestVote(Struct, frozen=True, gc=False):
     """A candidate's request for a vote.
 
-    is_transfer: the leader itself started this election, so voters accept it although they have a leader
+    Attributes:
+        sender: The name of the sending node.
+        receiver: The name of the receiving node.
+        term: The sender's current term.
+        request_id: Identifies the request among those of its sender. The reply repeats it.
+        last_index: The index of the candidate's last log entry.
+        last_term: The term of that entry.
+        is_transfer: Whether the leader asked for this election, so that voters accept it although they have a leader.
     """
 
     sender: str

@@ -97,9 +97,16 @@ class RpcRecord(Struct, frozen=True):
 class PeerRecord(Struct, frozen=True):
     """The latency that a node has measured to one peer since it started.
 
-    last_contact_s: time of the last reply, or None
-    reachable:      False after three errors in a row
-    consecutive_refusals: requests in a row that failed because nothing listens at the peer
+    Attributes:
+        address: The peer's address, such as localhost:8001.
+        append_entries: The round trips of AppendEntries, including heartbeats.
+        request_vote: The round trips of RequestVote.
+        install_snapshot: The round trips of InstallSnapshot.
+        aggregated: The round trips of all three types.
+        last_contact_s: The simulated time of the last reply; None if there was none.
+        reachable: False after three errors in a row.
+        consecutive_errors: Requests in a row that got no reply in time.
+        consecutive_refusals: Requests in a row that failed because nothing listens at the peer.
     """
 
     address: str
@@ -123,7 +130,13 @@ class PeerView(Struct, frozen=True):
 
 
 class SessionRecord(Struct, frozen=True):
-    """One run of the process. `end_s` is None while it runs; `end_reason` is that of `Stopped`."""
+    """One run of a node's process.
+
+    Attributes:
+        start_s: The simulated time of the start.
+        end_s: The simulated time of the end; None while the process runs.
+        end_reason: "stop", "crash" or "removed"; None while the process runs.
+    """
 
     start_s: float
     end_s: float | None = None
@@ -159,12 +172,22 @@ class SnapshotRecord(Struct, frozen=True):
 class NodeView(Struct, frozen=True):
     """The state of a node at one point in time. For a stopped node, it is what its disk has.
 
-    is_running: the process runs and is not frozen
-    role:    "Follower", "Candidate" or "Leader"
-    leader:  the leader that the node knows, or ""
-    peers:   the other members of its configuration, sorted
-    latency: by peer, sorted; only peers to which it has sent a request since it started
-    snapshots: the last hundred, oldest first
+    Attributes:
+        id: The name, such as "node1".
+        address: The address, such as localhost:8001.
+        is_running: Whether the process runs and is not frozen.
+        role: "Follower", "Candidate" or "Leader".
+        term: The current term.
+        commit_index: The highest index that the node knows to be committed.
+        last_applied: The highest applied index, which is behind `commit_index` only with a slow disk.
+        last_log_index: The index of the last log entry.
+        last_log_term: The term of the last log entry.
+        leader: The leader's name; "" if unknown.
+        peers: The other members of the node's configuration, sorted.
+        latency: The round trips by peer, sorted; only peers to which the node has sent a request since it started.
+        uptime: The runs and events of the process.
+        snapshots: The last hundred snapshots, oldest first.
+        metrics: The custom metrics by name.
     """
 
     id: str

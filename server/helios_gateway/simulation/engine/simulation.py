@@ -40,10 +40,19 @@ DEMO_SETTINGS: Final = RaftSettings(snapshot_threshold=2_500)
 class Simulation:
     """A Raft cluster with clients. The constructor returns once all nodes follow a leader.
 
-    is_calm:    do not inject random faults
-    favourite:  the node that starts the first election, and so leads first; None leaves that to chance
-    raft_class: `Raft`, or a subclass of it in a test
-    inspect:    called with the cluster after each step, including those during the start; can raise
+    Args:
+        seed: The same seed and the same calls give exactly the same events.
+        nodes: The number of nodes at the start, 1 to `MAX_NODES`.
+        is_calm: True injects no random faults until `start_random_faults` is called.
+        favourite: The node that starts the first election, and so leads first; None leaves that to chance.
+        settings: The timing and limits of each server; None for the defaults.
+        network_profile: The properties of the network without faults; None for the defaults.
+        raft_class: `Raft`, or a subclass in a test.
+        inspect: Called with the cluster after each step, also during the start. Its exceptions reach the caller.
+
+    Raises:
+        ValueError: `nodes` is out of range.
+        RuntimeError: The nodes do not follow a leader within `START_TIMEOUT_S` simulated seconds.
     """
 
     def __init__(

@@ -11,8 +11,11 @@ from helios_desktop.core.model.health import Finding
 def blame(facts: Facts, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
     """Yield the findings about the leader's links, each with the member that the other links single out, if any.
 
-    bad:     a finding without members, per follower whose link is bad
-    is_good: per follower whose link is measured, whether that clearly works
+    Args:
+        facts: The input of the rule.
+        cause: The name of the rule. A member that the rule has blamed recently stays blamed.
+        bad: By follower id, a finding without members for each bad link.
+        is_good: By follower id, whether each measured link clearly works.
     """
     leader = facts.leadership.leader or ""
     others = [is_good[peer] for peer in is_good.keys() - bad.keys()]

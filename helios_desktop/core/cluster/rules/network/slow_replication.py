@@ -19,7 +19,15 @@ from helios_desktop.core.model.observation import Observation
 
 
 def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: int | None = None) -> Finding:
-    """Return a finding about the link between two members, which blames neither."""
+    """Return a finding about the link between two members, which blames neither.
+
+    Args:
+        node: The member that measured the round trips.
+        peer: The member at the other end.
+        ms: The typical round trip time.
+        evidence: The report with the measurement.
+        since_ns: When the link became slow; None if unknown.
+    """
     took = latency_text(two_digits(ms))
     text = f"Round trips between {node} and {peer} take about {took}."
     return Finding(text=text, evidence=evidence, since_ns=since_ns, detail=f"round trips of {took}", value=ms)
