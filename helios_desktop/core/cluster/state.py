@@ -194,11 +194,13 @@ class LatencyLevel(Struct, frozen=True, gc=False):
         usual_ms: The last values outside of rises, oldest first.
         rise: The rise that lasts, if any.
         last_ns: When the last value arrived.
+        has_totals: Whether the values are means between two messages, because the averages are totals.
     """
 
     usual_ms: tuple[float, ...] = ()
     rise: LatencyRise | None = None
     last_ns: int = 0
+    has_totals: bool = False
 
 
 class ObserverState(Struct, frozen=True, gc=False):

@@ -108,9 +108,9 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     if seen:
         findings.append(("Other checks", f"No sign of: {names_text(seen)}."))
     unmeasured = _unmeasured_text(summary, curves, missing)
-    without_data = f"No data for: {names_text(unseen)}." if unseen else ""
-    unchecked = [unmeasured, without_data, summary.end.health.blind_spot, _CLIENTS]
     short = unmeasured if any(key in GRAPHS for key in measured) else _UNMEASURED
+    without_data = f"No data for: {names_text(unseen)}." if unseen else ""
+    unchecked = [unmeasured or short, without_data, summary.end.health.blind_spot, _CLIENTS]
     gaps = f", with {plural(count, 'gap')}" if (count := len(_gaps_ns(summary))) else ""
     lines = [
         f"in {length}{gaps}. {members} {leader} {writes}",

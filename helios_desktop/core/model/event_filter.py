@@ -132,7 +132,12 @@ class TextMatcher:
     def __init__(self, event_filter: EventFilter) -> None:
         self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(event_filter.text))
         self._spaced = [list(map(_spaced_phrase, alternatives)) for alternatives in self._phrases]
-        self._hidden = list(map(_spaced_phrase, phrases(event_filter.hidden_text)))
+        hidden = phrases(event_filter.hidden_text)
+        # The user reads “3 snapshots” on a group whose rows each say “snapshot”.
+        self._hidden = {
+            *map(_spaced_phrase, hidden),
+            *(f" {' '.join(words).removesuffix('s')} " for words in hidden if matches_as_prefix(words[-1])),
+        }
         self._pattern = _compile(event_filter.pattern) if event_filter.pattern else None
 
     @property

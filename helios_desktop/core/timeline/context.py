@@ -5,7 +5,7 @@ These are faults and outages, periods without data, the start, and the events th
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate, chain, groupby
 from typing import Final
 
@@ -109,6 +109,7 @@ class Context:
         self._elected: dict[int, tuple[str, int, int]] = {}  # node, term and time of what new leaders sent themselves
         self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
         self._final: dict[tuple[str, int], IncidentRow] = {}
+        self._cut_rises: dict[LatencyRise, int] = {}
         self._blind: dict[int, int] = {}
         self._ends_ns: list[int] = []
         self._missing: Sequence[MissingSpan] = ()
@@ -153,6 +154,7 @@ class Context:
             if not self._ends_ns:
                 self._begin = SOURCES[state.source].wording.begin or self._begin
             self._ends_ns.append(state.now_ns)
+            self._cut_rises |= _rising(state)
             self._blind |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
             for known in final_rows(state):
                 self._final[known.incident.key] = known
@@ -179,7 +181,7 @@ class Context:
         shape = (
             self.first_ns,
             live and live.blind_spans,
-            _rising(live),
+            list(_rising(live)),
             [(row.key, row.at_ns, row.is_lasting) for row in lasting],
         )
         if shape != self._settled_for:
@@ -215,7 +217,7 @@ class Context:
             and not explained.cover("", (since_ns, until_ns or _NO_END))
         )
         yield from gaps
-        changed |= {row.key: row for row in _latency_rises(events, _rising(live))}
+        changed |= _latency_rises(events, _rising(live), self._cut_rises)
         is_redundant = self._is_redundant(events, faults, _Periods(("", _period(row)) for row in (*silent, *gaps)))
         for row, body in events:
             if row.key not in changed:
@@ -304,13 +306,18 @@ def _leaves_nobody(row: Row) -> bool:
     return bool(fault and fault.cause == "stopped" and not fault.is_probable and votes and not votes.left)
 
 
-def _rising(live: ClusterState | None) -> list[LatencyRise]:
-    observers = live.observers.values() if live else ()
-    return [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+def _rising(state: ClusterState | None) -> dict[LatencyRise, int]:
+    """Return the rises that last, each with the time of its last value."""
+    levels = (
+        level for observer in (state.observers.values() if state else ()) for level in observer.latency_levels.values()
+    )
+    return {level.rise: level.last_ns for level in levels if level.rise}
 
 
-def _latency_rises(events: Iterable[tuple[Row, Fact]], lasting: Collection[LatencyRise]) -> Iterator[Row]:
-    """Yield one row per rise. It has the event of the peak, so that it leads to the message with that figure."""
+def _latency_rises(
+    events: Iterable[tuple[Row, Fact]], lasting: Collection[LatencyRise], cut_ns: Mapping[LatencyRise, int]
+) -> Iterator[tuple[str, Row]]:
+    """Yield one row per rise, after the key of the row that it replaces: that of the message with the peak."""
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}
     for row, body in events:
@@ -321,10 +328,11 @@ def _latency_rises(events: Iterable[tuple[Row, Fact]], lasting: Collection[Laten
                 peaks[key] = row
     for name, peak in peaks.items():
         rise = latest[name]
-        row = _with_end(replace(peak, at_ns=rise.since_ns, is_lasting=rise in lasting), rise.until_ns or peak.at_ns)
+        row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
+        row = _with_end(row, rise.until_ns or cut_ns.get(rise, peak.at_ns))
         if not (rise.is_end_seen or row.is_lasting):
             row = replace(row, rest=END_UNKNOWN, duration=row.duration and f"> {row.duration}")
-        yield row
+        yield peak.key, row
 
 
 def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:

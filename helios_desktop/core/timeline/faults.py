@@ -61,10 +61,10 @@ def _fault_row(key: str, fault: Fault, known: IncidentRow, rest: str) -> Row:
 
 
 def _came_back(fault: Fault, incident: Incident) -> bool:
-    has_ended = fault.is_end_seen and fault.ending in {Ending.RECOVERED, Ending.RESTARTED}
-    return has_ended and any(
-        span.is_lost and (span.node, span.cause) == (fault.node, fault.cause) for span in incident.spans
-    )
+    if fault.until_ns is None or not fault.is_end_seen or fault.ending not in {Ending.RECOVERED, Ending.RESTARTED}:
+        return False
+    ends_ns = (span.until_ns for span in incident.spans if span.is_lost and span.node == fault.node)
+    return any(end_ns and end_ns > fault.since_ns and abs(end_ns - fault.until_ns) <= JOIN_NS for end_ns in ends_ns)
 
 
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:

@@ -24,6 +24,7 @@ _TOKEN: Final = re.compile(
     re.DOTALL,
 )
 _VALUES: Final = re.compile(_VALUE, re.DOTALL)
+_NOT_EXCLUDABLE: Final = re.compile(r"-(since:.*|until:.*|/.+/)")
 _PLAIN: Final = re.compile(r'[^\s,"]+')
 
 
@@ -48,6 +49,8 @@ def parse_filter(text: str) -> EventFilter:
     names: dict[tuple[str, bool], frozenset[str]] = {}
     times: dict[str, int] = {}
     for token in _TOKEN.finditer(text):
+        if _NOT_EXCLUDABLE.fullmatch(token[0]):
+            raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
         if token["pattern"] is not None:
             pattern = token["pattern"].replace(r"\/", "/")
         elif token["hidden"] is not None:

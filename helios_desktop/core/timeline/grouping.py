@@ -31,7 +31,7 @@ class RowGroup(NamedTuple):
     rows: tuple[Row, ...]
 
 
-def group_repeats(rows: Iterable[Row], zone: Zone) -> list[RowGroup]:
+def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -> list[RowGroup]:
     """Group repeated timeline rows for display.
 
     The same error of the same node joins its first row, whatever lies between. Changes of role join their election.
@@ -41,12 +41,19 @@ def group_repeats(rows: Iterable[Row], zone: Zone) -> list[RowGroup]:
     Args:
         rows: Timeline rows in any order.
         zone: The time zone for the times in the texts, and for midnight. A group never spans two days.
+        has_older: There are rows before these, so the counts of the oldest groups say “at least”.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.
     """
-    days = groupby(sorted(rows, key=attrgetter("position")), lambda row: date_text(row.at_ns, zone))
-    groups = (RowGroup(_summary(group, zone), tuple(group[::-1])) for _day, own in days for group in _groups(own))
+    ordered = sorted(rows, key=attrgetter("position"))
+    whole_from_ns = ordered[0].at_ns + REPEAT_NS if has_older and ordered else 0
+    days = groupby(ordered, lambda row: date_text(row.at_ns, zone))
+    groups = (
+        RowGroup(_summary(group, zone, whole_from_ns), tuple(group[::-1]))
+        for _day, own in days
+        for group in _groups(own)
+    )
     return sorted(groups, key=lambda group: group.row.position, reverse=True)
 
 
@@ -83,7 +90,7 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
             return last is previous and row.event is not None and not (row.kind in _LANDMARKS or row.duration_ns)
 
 
-def _summary(rows: Sequence[Row], zone: Zone) -> Row:
+def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     first = rows[0]
     if len(rows) == 1:
         back = "" if first.back_ns is None else f"Back at {row_time_text(first.back_ns, first.at_ns, zone)}."
@@ -91,13 +98,14 @@ def _summary(rows: Sequence[Row], zone: Zone) -> Row:
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
     until, main = f"until {time_text(rows[-1].at_ns, zone)}", next((row for row in rows if row.is_election), first)
     row = replace(main, key=f"group {first.key}", nodes=nodes)
+    least = "at least " if first.at_ns < whole_from_ns else ""
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until
-        return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
+        return replace(row, subject=least.capitalize() + count_text(len(rows), "snapshot"), rest=rest)
     if row.kind is RowKind.ELECTIONS:
         more = f"and {count_text(len(rows) - 1, 'other change')} of role{'' if main.is_election else f' {until}'}"
         return replace(row, rest=f"{row.rest} ({more})".lstrip())
-    times = count_text(len(rows), "time")
+    times = least + count_text(len(rows), "time")
     if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first
         return replace(row, subject=f"{row.subject[:-1]} {times}:", rest=f"{row.rest} ({until})")
     return replace(row, rest=f"{row.rest} ({times} {until})".lstrip())

@@ -13,8 +13,6 @@ from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.dialogs import MEDIUM, ModalDialog, show_dialog
 from helios_desktop.qt.widgets.labels import make_note
 
-"""Enough for a fingerprint on one line."""
-
 
 class QuestionDialog(ModalDialog):
     """A question above `window`, or above the dialog that is open in it.

@@ -367,7 +367,8 @@ class GraphCanvas(QWidget):
             self.redraw()
         text = "; ".join(graph.text for graph in self.graphs)
         # A screen reader says each change of the widget with the focus. At a selected time, the values stand still.
-        if text != self.accessibleDescription() and (self.pinned_ns is not None or not self.hasFocus()):
+        is_being_read = self.hasFocus() and self.pinned_ns is None and self.accessibleDescription()
+        if text != self.accessibleDescription() and not is_being_read:
             self.setAccessibleDescription(text)
         self._lay_out()
         self.update()

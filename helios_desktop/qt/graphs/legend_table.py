@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
-_COLUMNS: Final = ("at 00:00:00", "000000", "000000")
+_COLUMNS: Final = ("at 00:00", "000000", "000000")
 """The columns of values have room for these texts at least."""
 _VALUE: Final = 1
 _PEAK: Final = 3
@@ -41,7 +41,7 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, style: Gr
     """
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
     texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(style)
-    return texts_px + _values_px(font_px)[0] + 3 * _PADDING_PX + _SCROLL_BAR_PX
+    return texts_px + math.ceil(measure_text("at 00:00:00", font_px - 1)) + 4 * _PADDING_PX + _SCROLL_BAR_PX
 
 
 def _has_strokes(style: GraphStyle) -> bool:

@@ -86,7 +86,6 @@ class Theme:
         critical: Symbols and lines of a critical state.
         critical_text: The text of an error or a critical state.
         critical_fill: The background of a critical area; see `band`.
-        critical_fill_muted: A variant of `critical_fill` that is darker in the dark theme.
         critical_button: A button on `critical_fill`.
         on_critical: Text on `critical_fill`.
         on_critical_secondary: Muted text on `critical_fill`.
@@ -120,7 +119,6 @@ class Theme:
     critical: QColor
     critical_text: QColor
     critical_fill: QColor
-    critical_fill_muted: QColor
     critical_button: QColor
     on_critical: QColor
     on_critical_secondary: QColor
@@ -209,7 +207,6 @@ DARK: Final = Theme(
     critical=QColor("#e5534b"),
     critical_text=QColor("#ff8a80"),
     critical_fill=QColor("#b92f28"),
-    critical_fill_muted=QColor("#6b211d"),
     critical_button=QColor("#8e221d"),
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),
@@ -243,7 +240,6 @@ LIGHT: Final = Theme(
     critical=QColor("#c4362f"),
     critical_text=QColor("#b3261e"),
     critical_fill=QColor("#b92f28"),
-    critical_fill_muted=QColor("#b92f28"),
     critical_button=QColor("#8e221d"),
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),

@@ -120,16 +120,18 @@ class Pager:
         return next((other for other in self._timeline.oldest(since, STEP) if other.key == row.key), row)
 
     def _continued(self, known: Sequence[Row]) -> Page:
-        rows, lines, has_older = list(known), 0, True
-        while has_older and lines < _MIN_LINES and len(rows) - len(known) < _MAX_ROWS:
-            added = self._timeline.newest(self._query, STEP, rows[-1].position if rows else None)
-            lines += len(group_repeats([*rows[-1:], *added], self._zone)) - 1
+        rows, page = list(known), Page(has_older=True)
+        wanted = _MIN_LINES + (len(self._shown.groups) if known else 0)
+        while page.has_older and len(page.groups) < wanted and (count := len(rows) - len(known)) < _MAX_ROWS:
+            limit = min(max(STEP, count), _MAX_ROWS - count)  # doubled, because each turn groups all rows again
+            added = self._timeline.newest(self._query, limit, rows[-1].position if rows else None)
             rows += added
-            has_older = len(added) == STEP
-        return self._page(rows, has_older)
+            page = self._page(rows, len(added) == limit)
+        return page
 
     def _page(self, rows: Sequence[Row], has_older: bool) -> Page:
-        grouped = self._shown.groups if rows == self._shown.rows else group_repeats(rows, self._zone)
+        is_same = (rows, has_older) == (self._shown.rows, self._shown.has_older)
+        grouped = self._shown.groups if is_same else group_repeats(rows, self._zone, has_older=has_older)
         return Page(
             rows,
             grouped,

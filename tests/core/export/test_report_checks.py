@@ -48,7 +48,7 @@ def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> No
     page = report(record(tmp_path / "idle.helios", beat(three_live(), 20, writes=False).observations))
     assert findings(page)["Writes"] == "No write was seen, so it is unknown whether writes worked."
     assert "Measurements" not in findings(page)
-    assert "WAL fsync p99" in section(page, "What could not be checked").text
+    assert "Disks, database and load were not measured." in section(page, "What could not be checked").text
 
 
 def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:

@@ -63,7 +63,12 @@ def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -
 
 @pytest.mark.parametrize(
     ("text", "left"),
-    [("-disk", ["full queue"]), ("disk -FULL", ["disk slow"]), ('-"disk full"', ["disk slow", "full queue"])],
+    [
+        ("-errors", []),
+        ("-disk", ["full queue"]),
+        ("disk -FULL", ["disk slow"]),
+        ('-"disk full"', ["disk slow", "full queue"]),
+    ],
 )
 def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> None:
     driver, chosen = three_live(), parse_filter(text)

@@ -13,19 +13,23 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.timeline import Timeline
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.guide_messages import GATEWAY, Guide, reconnect
 from tests.support.timelines import followed, journal_of, recorded, rows_of
 
 CALM = [2.5] * 5
+
+
+def send(guide: Guide, average_ms: float, count: int = 100) -> None:
+    stats = {"count": count, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
+    guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+    guide.run(5)
 
 
 def sent(averages_ms: Iterable[float], calls: int = 0) -> Guide:
     """Return a server that has sent these averages, with so many new `calls` each."""
     guide = Guide()
     for number, average_ms in enumerate(averages_ms):
-        stats = {"count": 100 + calls * number, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
-        guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
-        guide.run(5)
+        send(guide, average_ms, 100 + calls * number)
     return guide
 
 
@@ -48,7 +52,9 @@ def test_rise_has_its_peak_its_duration_and_its_message_but_is_no_incident(tmp_p
             assert timeline.incidents() == []
 
 
-@pytest.mark.parametrize("averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900]], ids=str)
+@pytest.mark.parametrize(
+    "averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900], [-5, -5, -5, 60]], ids=str
+)
 def test_small_rise_or_unknown_usual_value_has_no_row(averages_ms: list[float]) -> None:
     assert rises(followed(sent(averages_ms).observations)) == []
 
@@ -73,3 +79,26 @@ def test_rise_in_totals_is_found_and_its_calculation_is_shown(tmp_path: Path) ->
         found = read_message(reader, SeriesKey("rpc_range", "append_entries", "interval mean"), row.at_ns)
     assert found is not None
     assert found[1].endswith("(800 × 14.625 − 700 × 2.125) ms / 100 new calls ≈ 102\xa0ms")
+
+
+def test_total_that_is_still_high_after_a_reconnect_is_no_new_rise() -> None:
+    guide = Guide()
+    for count, total_ms in enumerate(accumulate([*[2.125] * 7, 1_902.125, *[2.125] * 8]), 1):
+        if count == 11:
+            reconnect(guide)
+        send(guide, total_ms / count, 100 * count)
+    assert len(rises(followed(guide.observations))) == 1
+
+
+def test_value_that_is_only_sent_when_it_changes_can_rise_until_its_rpc_is_idle() -> None:
+    guide = sent([2.5])
+    guide.run(60)
+    send(guide, 900)
+    for _message in range(8):
+        send(guide, 0, count=0)
+    assert [row.is_lasting for row in rises(followed(guide.observations))] == [False]
+
+
+def test_rise_at_the_end_of_a_recording_has_its_least_duration(tmp_path: Path) -> None:
+    with recorded(sent([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
+        assert [plain_numbers(row.duration) for row in rises(timeline)] == ["> 10 s"]

@@ -120,11 +120,11 @@ async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -
 
 
 @pytest.mark.slow
-async def test_only_neighbours_are_folded_and_a_click_lists_them(driver: WindowDriver) -> None:
+async def test_repeats_join_their_first_row_and_a_click_lists_them(driver: WindowDriver) -> None:
     await driver.errors(["again", "disk full", "again", "again"])
     await driver.chip(RowKind.ERRORS)
-    assert [("2 times" in text, "disk full" in text) for text in driver.texts] == [(1, 0), (0, 1), (0, 0)]
-    driver.click("2 times")
+    assert [("3 times" in text, "disk full" in text) for text in driver.texts] == [(0, 1), (1, 0)]
+    driver.click("3 times")
     assert len(driver.texts) == 5
     await driver.errors(["again"])
     assert len(driver.texts) == 6
@@ -135,6 +135,12 @@ async def test_long_routine_is_one_row_and_hides_nothing_older(driver: WindowDri
     await driver.errors(["again"])
     assert f"{3 * STEP + 1} times" in driver.texts[0]
     assert "disk full" in driver.texts[1]
+
+
+async def test_mixed_flood_has_its_true_counts_and_hides_nothing_older(driver: WindowDriver) -> None:
+    await driver.errors(["disk full", *faults(range(25)) * 20])
+    assert ["error 20 times" in text for text in driver.texts[:25]] == [True] * 25
+    assert "disk full" in driver.texts[25]
 
 
 async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> None:
@@ -168,7 +174,7 @@ async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: Windo
     text = driver.window.panels.inspector.text.plain_text
     assert text.index('"error": "disk full"') < text.index("What it means")
     QApplication.sendPostedEvents()
-    assert [kind for kind in CHIP_KINDS if driver.header.chips.buttons[kind].isVisible()] == ["errors", "periodic"]
+    assert [driver.header.chips.buttons[kind].isVisible() for kind in (RowKind.ERRORS, RowKind.FAULTS)] == [True, False]
     user.click(driver.window.panels.side.close_)
     driver.click("disk full")
     assert driver.window.panels.side.is_open("inspector")
@@ -313,7 +319,7 @@ async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_wai
 async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: WindowDriver) -> None:
     await driver.errors(["disk full", "again", "again"])
     driver.click("disk full")
-    driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
+    driver.click("3 times", Qt.KeyboardModifier.ShiftModifier)
     user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
     assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")

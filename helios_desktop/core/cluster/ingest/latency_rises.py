@@ -14,11 +14,17 @@ from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 _TIMES_USUAL: Final = 10
 _MIN_MS: Final = 50.0
 _MIN_VALUES: Final = 3
+_HELD_NS: Final = 15 * NS
+"""Fewer values are enough if one has held for this long: a server may send its latency only when it changes."""
+_ABSENT_NS: Final = 30 * NS
+"""A rise ends if later messages have had no value for its kind of RPC for this long."""
+_MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_RPCS: Final = 16
 """Raft has three kinds, but a server can invent a new one with each message."""
@@ -41,10 +47,13 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
         return observer, []
     levels, events, node = dict(observer.latency_levels), [], observer.node or observer.name
     for rpc, stats in (latency.value.aggregated or {}).items():
-        if stats.count and (rpc in levels or len(levels) < _MAX_RPCS):
-            value_ms = observer.interval_means.get(rpc, IntervalMean()).mean_ms or stats.avg_value_ms
-            level = replace(levels.get(rpc, LatencyLevel()), last_ns=observation.received_ns)
-            levels[rpc], news = _next_level(level, value_ms, node, rpc)
+        level, mean = levels.get(rpc, LatencyLevel()), observer.interval_means.get(rpc, IntervalMean())
+        # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
+        has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
+        value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
+        if stats.count and value_ms is not None and 0 <= value_ms < _MAX_MS and len({*levels, rpc}) <= _MAX_RPCS:
+            level, news = _next_level(level, value_ms, observation.received_ns, node, rpc)
+            levels[rpc] = replace(level, last_ns=observation.received_ns, has_totals=has_totals)
             if news is not None:
                 events.append(_event(news, observer, observation))
     return replace(observer, latency_levels=levels), events
@@ -56,23 +65,28 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
     Returns:
         The observer, which is the same object if no rise ended, and one event per rise that ended.
     """
-    levels = observer.latency_levels
-    ended = [replace(level.rise, until_ns=level.last_ns) for level in levels.values() if level.rise]
-    if not ended or (present_latency(observer, tick.received_ns) and observer.traffic.topics[Topic.LATENCY].requested):
-        return observer, []
-    calm = {rpc: replace(level, rise=None) for rpc, level in levels.items()}
-    return replace(observer, latency_levels=calm), [_event(rise, observer, tick) for rise in ended]
+    levels, events = dict(observer.latency_levels), []
+    for rpc, level in observer.latency_levels.items():
+        if level.rise is None:
+            continue
+        latency = observer.traffic.topics[Topic.LATENCY].requested and present_latency(observer, tick.received_ns)
+        if not latency or latency.at_ns - level.last_ns > _ABSENT_NS:
+            levels[rpc] = replace(level, rise=None)
+            events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
+    return (replace(observer, latency_levels=levels) if events else observer), events
 
 
-def _next_level(level: LatencyLevel, value_ms: float, node: str, rpc: str) -> tuple[LatencyLevel, LatencyRise | None]:
+def _next_level(
+    level: LatencyLevel, value_ms: float, now_ns: int, node: str, rpc: str
+) -> tuple[LatencyLevel, LatencyRise | None]:
     """Return the level after a value, and its rise if there is news about that."""
     if (rise := level.rise) is None:
-        is_known = len(level.usual_ms) >= _MIN_VALUES
+        is_known = len(level.usual_ms) >= (1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES)
         if not is_known or value_ms < _threshold_ms(usual_ms := median(level.usual_ms)):
             return replace(level, usual_ms=(*level.usual_ms[1 - _KEPT_VALUES :], value_ms)), None
-        rise = LatencyRise(node, rpc, value_ms, usual_ms, level.last_ns)
+        rise = LatencyRise(node, rpc, value_ms, usual_ms, now_ns)
     elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
-        return replace(level, rise=None), replace(rise, until_ns=level.last_ns, is_end_seen=True)
+        return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
         return level, None
     rise = replace(rise, peak_ms=value_ms)
