@@ -25,7 +25,7 @@ from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt import shown as transitions
-from helios_desktop.qt.shown import AllClusters, File, Live, Shown, ShownIncident, StartPage
+from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, Shown, ShownIncident
 
 _AT_END_NS: Final = NS
 """A seek this close to the present keeps the live view."""
@@ -60,7 +60,7 @@ class Navigator(QObject):
 
     def __init__(self) -> None:
         super().__init__()
-        self._shown: Shown = StartPage()
+        self._shown: Shown = OnStartPage()
         self._next: Callable[[], Awaitable[None]] | None = None
         self._selected_ns: int | None = None
         self._is_reading = False
@@ -129,13 +129,15 @@ class Navigator(QObject):
 
     def show_start_page(self) -> None:
         """Show the saved clusters."""
-        self._go(StartPage(transitions.content_of(self._shown)))
+        self._go(OnStartPage(transitions.content_of(self._shown)))
 
     def toggle_all_clusters(self) -> None:
         """Show the page with all open clusters, or return from it."""
         shown = self._shown
         self._go(
-            transitions.closed(shown) if isinstance(shown, AllClusters) else AllClusters(transitions.content_of(shown))
+            transitions.closed(shown)
+            if isinstance(shown, OnAllClusters)
+            else OnAllClusters(transitions.content_of(shown))
         )
 
     def follow_clusters(self, clusters: Sequence[OpenCluster]) -> None:
@@ -234,7 +236,7 @@ class Navigator(QObject):
     async def shut_down(self) -> None:
         """Wait for what is being read, and close the file. Nothing is signalled any more."""
         self.blockSignals(True)
-        self._go(StartPage())
+        self._go(OnStartPage())
         await self._tasks.wait()
 
     def _go(self, shown: Shown) -> None:

@@ -94,20 +94,20 @@ Content = Live | Paused | Past | File
 
 
 @dataclass(frozen=True)
-class StartPage:
+class OnStartPage:
     """The page with the saved clusters. `behind` is the cluster or file that the page covers, if any."""
 
     behind: Content | None = None
 
 
 @dataclass(frozen=True)
-class AllClusters:
+class OnAllClusters:
     """The page with all open clusters. `behind` is the cluster or file that the page covers, if any."""
 
     behind: Content | None = None
 
 
-Page = StartPage | AllClusters
+Page = OnStartPage | OnAllClusters
 Shown = Page | Content
 
 
@@ -196,7 +196,7 @@ def present(shown: Shown) -> Shown:
     """Return the live view, which keeps an ongoing incident; the start page if there is no live cluster."""
     content, live = content_of(shown), live_of(shown)
     if content is None or live is None:
-        return StartPage()
+        return OnStartPage()
     return live if content.incident is None or content.incident.is_past else replace(live, incident=content.incident)
 
 
@@ -206,7 +206,7 @@ def closed(shown: Shown) -> Shown:
     The live cluster itself stays: only its owner can stop monitoring it.
     """
     if isinstance(shown, Page):
-        return shown.behind or StartPage()
+        return shown.behind or OnStartPage()
     return with_incident(shown, None) if isinstance(shown, Live) else present(shown)
 
 
@@ -233,9 +233,9 @@ def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
         after = File(live, content.replay, content.path, content.incident)
     elif isinstance(content, Past) and live is not None and _is_journal_of(content.replay, live):
         after = Past(live, content.replay, content.incident)
-    if isinstance(shown, Page) and shown != StartPage():
+    if isinstance(shown, Page) and shown != OnStartPage():
         return replace(shown, behind=after)
-    return after or StartPage()
+    return after or OnStartPage()
 
 
 def _is_journal_of(replay: Replay, live: Live) -> bool:

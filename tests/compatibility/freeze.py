@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.importing import import_logs, write_run
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_desktop.core.recordings.state_at import state_then
+from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.version import program_version
 from helios_desktop.plugins import register_plugins
 from helios_gateway.accounts.account_database import AccountDatabase
@@ -66,7 +66,7 @@ def plain_facts(recording: Path) -> dict[str, object]:
     """Return what no change of a rule can change, near the start and at the end."""
     with opened(recording) as reader:
         first_ns, last_ns = reader.span_ns() or (0, 0)
-        states = [state_then(reader, at_ns) for at_ns in (first_ns + 5 * NS, last_ns)]
+        states = [state_at_time(reader, at_ns) for at_ns in (first_ns + 5 * NS, last_ns)]
         return {
             "observations": reader.extent().observations,
             "members": [list(state.members) for state in states],

@@ -12,7 +12,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt import shown
-from helios_desktop.qt.shown import AllClusters, File, Live, Past, Paused, Shown, ShownIncident, StartPage
+from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, Past, Paused, Shown, ShownIncident
 from tests.support.fakes import FakeCluster
 
 
@@ -36,7 +36,7 @@ PAUSED, PAST, FILE = Paused(A, A.monitor.state, 7), Past(A, JOURNAL), File(A, RE
 
 # A name ends with "!" if an incident that lasts is open, and with "?" for one that is over. "x/y" is x in front of y.
 VALUES: dict[str, Shown] = {
-    "start": StartPage(),
+    "start": OnStartPage(),
     "a": A,
     "a!": replace(A, incident=LASTING),
     "b": B,
@@ -51,12 +51,12 @@ VALUES: dict[str, Shown] = {
     "file?/a": replace(FILE, incident=OVER),
     "file/b": replace(FILE, live=B),
     "file?/b": replace(FILE, live=B, incident=OVER),
-    "start/a": StartPage(A),
-    "start/b": StartPage(B),
-    "all": AllClusters(),
-    "all/a": AllClusters(A),
-    "all/b": AllClusters(B),
-    "all/past": AllClusters(PAST),
+    "start/a": OnStartPage(A),
+    "start/b": OnStartPage(B),
+    "all": OnAllClusters(),
+    "all/a": OnAllClusters(A),
+    "all/b": OnAllClusters(B),
+    "all/past": OnAllClusters(PAST),
 }
 TRANSITIONS: dict[str, Callable[[Shown], Shown]] = {
     "close": shown.closed,

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.history.series import Versions, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
@@ -24,7 +24,7 @@ _EMPTY = frozenset({"meta", "br", "link", "img", "input", "hr"})
 
 def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | None = None) -> Path:
     """Write one session per sequence of observations, as the recorder does."""
-    connection = open_recording(path)
+    connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT if about is None else about)
     for run in runs:
@@ -40,7 +40,7 @@ def record_with_a_hole(
     path: Path, before: Sequence[Observation], lost: Sequence[Observation], after: Sequence[Observation]
 ) -> Path:
     """Write one session without the `lost` observations, and with a checkpoint after the first one that follows."""
-    connection = open_recording(path)
+    connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT)
     first = before[0].received_ns // 1_000

@@ -81,9 +81,9 @@ async def _act(window: MainWindow, camera: Camera) -> None:
     await until(lambda: bool(window.findChildren(ExportDialog)))
     (dialog,) = window.findChildren(ExportDialog)
     dialog.path.setText(f"~/{Path(dialog.path.text()).name}")
-    await until(dialog.write.isEnabled)
+    await until(dialog.save_button.isEnabled)
     await camera.watch(3)
-    await camera.click(dialog.write, 0)
+    await camera.click(dialog.save_button, 0)
 
 
 async def _make_spike(window: MainWindow, camera: Camera) -> float:

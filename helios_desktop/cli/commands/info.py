@@ -16,7 +16,7 @@ from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.files import RecordingError, opened, unreadable
-from helios_desktop.core.journal.manifest import Manifest, MissingSpan, find_manifest, read_manifest
+from helios_desktop.core.journal.manifest import Manifest, MissingSpan, compute_manifest, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.search import Search
@@ -101,7 +101,7 @@ def _read(path: Path, progress: Progress, *, checks_integrity: bool) -> Recordin
             return RecordingInfo(
                 path,
                 size_of(path),
-                find_manifest(reader) if is_open else read_manifest(reader),
+                compute_manifest(reader) if is_open else read_manifest(reader),
                 dict(sorted(counted.by_type.items())),
                 sessions,
                 [gap for state in states_of(reader, EVERYTHING) for gap in (*state.gaps, *state.off_spans)],

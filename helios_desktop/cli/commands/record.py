@@ -27,8 +27,8 @@ from helios_desktop.core.journal.manifest import (
     MANIFEST,
     Manifest,
     MissingSpan,
+    compute_manifest,
     encode_manifest,
-    find_manifest,
 )
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
@@ -102,7 +102,7 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
     """
     try:
         with JournalReader(path) as reader:
-            manifest = find_manifest(reader)
+            manifest = compute_manifest(reader)
     except FAILURES as error:
         sentences = (str(unreadable(path, error)), *_missing_data(path, recorded, ()))
         raise CommandError(ExitCode.FAILURE, " ".join(sentences)) from None

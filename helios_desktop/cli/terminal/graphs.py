@@ -44,7 +44,7 @@ class MemberGraph(NamedTuple):
     title: str
     unit: str
     series: Mapping[str, Sampled]
-    high: float = math.inf
+    threshold: float = math.inf
     value_text: Callable[[float], str] = rate_text
     is_range: bool = False
 
@@ -95,7 +95,9 @@ def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
                 named.name: _merged([recent[same.key] for same in lines if same.name == named.name]) for named in lines
             }
             is_range = not lines[0].is_member
-            found.append(MemberGraph(graph.title, graph.quantity.unit, series, graph.high, graph.value_text, is_range))
+            found.append(
+                MemberGraph(graph.title, graph.quantity.unit, series, graph.threshold, graph.value_text, is_range)
+            )
     return found
 
 
@@ -156,9 +158,9 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
         label: Part, other_trace: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool
     ) -> list[Content]:
         now = other_trace.now if is_live else None
-        *above, last = _braille(shares, other_trace.values > of.high, colour, rows_each, shades)
+        *above, last = _braille(shares, other_trace.values > of.threshold, colour, rows_each, shades)
         values = (
-            right((of.text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
+            right((of.text(value), WARNING if (value or 0) > of.threshold else style), _VALUE_WIDTH)
             for value, style in ((now, ""), (other_trace.peak, FAINT))
         )
         return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]

@@ -53,7 +53,7 @@ def _measured(key: str, figures: _Figures) -> tuple[float | None, bool]:
     if graph is None or not figures.report.measurements:
         return None, False
     value = graph.value(figures.report)
-    return value, (value or 0) > graph.high
+    return value, (value or 0) > graph.threshold
 
 
 def _fsync(figures: _Figures) -> Part:

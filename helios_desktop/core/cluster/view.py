@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.health.leader import Leadership, election_time_
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
 from helios_desktop.core.cluster.health.outages import track_majority, track_progress, track_verdict, update_outages
-from helios_desktop.core.cluster.health.proved import look_back, proved_outages
+from helios_desktop.core.cluster.health.proved import assess_from_logs, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
 from helios_desktop.core.cluster.health.writes import judge_writes
@@ -196,7 +196,7 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
     evidence = Evidence(state)
     has_hindsight = evidence.capabilities.has_hindsight
     if has_hindsight:
-        leadership, members, verdict = look_back(evidence)
+        leadership, members, verdict = assess_from_logs(evidence)
     else:
         leadership = find_leadership(evidence)
         members = assess_members(evidence, leadership)

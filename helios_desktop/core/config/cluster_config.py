@@ -21,7 +21,7 @@ from helios_desktop.core.sources.registry import accepts_tokens
 _UNLIMITED_BYTES: Final = 2**62
 
 
-class Past(Protocol):
+class EarlierObservations(Protocol):
     """What the demo or logs show from `since_ns` until now. Only the first monitor gets its observations."""
 
     since_ns: int
@@ -81,7 +81,7 @@ class ClusterConfig:
     metrics_port: int = 0
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)
-    past: Past | None = field(default=None, compare=False)
+    past: EarlierObservations | None = field(default=None, compare=False)
     remarks: tuple[str, ...] = field(default=(), compare=False)
     is_unattended: bool = False
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(

@@ -28,7 +28,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
-    Clock,
+    TimeFormatter,
     count_text,
     duration_text,
     latency_text,
@@ -117,7 +117,7 @@ def write_report(
     check_not_source(path, source)
     job = Job(progress, is_cancelled)
     with read_range(source, since_ns, until_ns, job) as recorded:
-        clock = Clock(zone, *recorded.span)
+        clock = TimeFormatter(zone, *recorded.span)
         context = _template_values(recorded, source, clock, event_filter or EventFilter(), job, about=about)
         warnings = read_warnings(recorded.reader.meta(), since_ns, until_ns)
     context["warnings"] = _table(WARNING_COLUMNS, [row.cells(partial(clock.time, digits=0)) for row in warnings])
@@ -137,7 +137,7 @@ def write_report(
 def _template_values(
     recorded: RecordedRange,
     source: Path,
-    clock: Clock,
+    clock: TimeFormatter,
     event_filter: EventFilter,
     job: Job,
     *,
@@ -276,7 +276,7 @@ def _shortened(observation: Observation) -> Observation:
 # --- Tables -----------------------------------------------------------------------------------------------------------
 
 
-def _gap_table(summary: RangeSummary, clock: Clock) -> Table:
+def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
     """Return what was not recorded, and what each gateway did not report."""
     since_ns, until_ns = (summary.sessions[0].since_ns, summary.sessions[-1].until_ns) if summary.sessions else (0, 0)
     found: list[tuple[int, int, str, str, int | None]] = [
@@ -333,7 +333,7 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], se
     return f"Source: {plural(len(servers), server)}, {_counted(messages, 'message')}, {gaps_text}"
 
 
-def _origin_text(source: Path, manifest: Manifest, clock: Clock) -> str:
+def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:
     recorded = (
         f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. " if not manifest.remarks else ""
     )
@@ -349,7 +349,7 @@ def visible(text: object) -> object:
     return escaped_controls(text) if type(text) is str else text
 
 
-def render(context: Mapping[str, object], clock: Clock) -> Iterator[str]:
+def render(context: Mapping[str, object], clock: TimeFormatter) -> Iterator[str]:
     """Yield the HTML in parts. All text is escaped, and invisible characters are written out.
 
     Args:

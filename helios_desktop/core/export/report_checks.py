@@ -231,10 +231,10 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
         kind.value_text(worst),
         "lowest" if kind.is_low_bad else "peak",
         kind.quantity.text(float(np.median(np.concatenate([curve.first[curve.columns] for _key, curve in lines])))),
-        kind.quantity.text(kind.high) if math.isfinite(kind.high) else "",
+        kind.quantity.text(kind.threshold) if math.isfinite(kind.threshold) else "",
         "all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
         sum(curve.samples for _key, curve in lines),
-        worst > kind.high,
+        worst > kind.threshold,
         kind.explanation,
     )
 

@@ -26,7 +26,7 @@ from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, wi
 from helios_desktop.core.graphs.periods import IncidentMark, Period, SeriesSource
 from helios_desktop.core.graphs.samples import Samples, median
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
-from helios_desktop.core.model.formatting import Clock, duration_text
+from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS
@@ -59,18 +59,18 @@ def percent(at_ns: int, span: Range) -> float:
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
 
-class Tick(NamedTuple):
+class AxisLabel(NamedTuple):
     """A label of the time axis, at `x` percent of the width."""
 
     x: float
     text: str
 
 
-def axis_ticks(span: Range, clock: Clock) -> list[Tick]:
+def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
     """Return the labels of the time axis, at round times of the report's zone."""
     since_s, until_s = span[0] / NS, span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
-    found = [Tick(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
+    found = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
     return [tick for tick in found if 3 <= tick.x <= 97]
 
 
@@ -105,7 +105,7 @@ def _periods(summary: RangeSummary) -> Iterator[Period]:
         yield Period(part.since_ns, part.until_ns, structs.replace(part.end, role_spans=part.roles), {}, marks)
 
 
-def _lane(parts: Iterable[Part], span: Range, clock: Clock) -> list[Bar]:
+def _lane(parts: Iterable[Part], span: Range, clock: TimeFormatter) -> list[Bar]:
     bars: list[Bar] = []
     for part in parts:
         if part.since_ns < span[1]:
@@ -116,7 +116,7 @@ def _lane(parts: Iterable[Part], span: Range, clock: Clock) -> list[Bar]:
     return bars
 
 
-def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str) -> None:
+def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFormatter, name: str) -> None:
     """Append a bar to a lane, or extend the last bar if it is adjacent and looks the same.
 
     Args:
@@ -342,7 +342,7 @@ def graph(
     named = sorted((line for line in lines if line.name), key=lambda line: line.y)
     for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y
-    is_high = values.max(initial=0) > shown.high > axis.low
+    is_high = values.max(initial=0) > shown.threshold > axis.low
     return ReportGraph(
         shown.title,
         reading.value,
@@ -350,7 +350,7 @@ def graph(
         reading.detail,
         lines,
         [(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
-        (y_of(shown.high), shown.high_text) if is_high else None,
+        (y_of(shown.threshold), shown.threshold_text) if is_high else None,
         axis.is_log,
     )
 
@@ -380,11 +380,13 @@ class Chart(NamedTuple):
     more_lanes: int
     graphs: Sequence[ReportGraph]
     shades: Sequence[Bar]
-    ticks: Sequence[Tick]
+    ticks: Sequence[AxisLabel]
     marks: Sequence[tuple[float, float]]
 
 
-def chart(summary: RangeSummary, curves: Curves, clock: Clock, description: IncidentDescription | None) -> Chart:
+def chart(
+    summary: RangeSummary, curves: Curves, clock: TimeFormatter, description: IncidentDescription | None
+) -> Chart:
     """Lay out the lanes and graphs of a time range.
 
     Args:
@@ -424,7 +426,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, description: Inci
     )
 
 
-def _shades(found: Sequence[Band], span: Range, clock: Clock) -> list[Bar]:
+def _shades(found: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
     """Return the hatches, and over them what is proved. Of those in the same place, only the longest is kept."""
     bars: dict[tuple[str, int, int], Bar] = {}
     for band in sorted(found, key=lambda band: band.until_ns - band.since_ns):

@@ -20,7 +20,7 @@ from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.query import recorded_runs, series_of
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
 from helios_desktop.core.journal.files import opened
-from helios_desktop.core.journal.manifest import Manifest, find_manifest
+from helios_desktop.core.journal.manifest import Manifest, compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
@@ -76,13 +76,13 @@ def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Jo
         ExportCancelled: The job was cancelled.
     """
     with opened(source) as reader, reader.snapshot():
-        manifest = find_manifest(reader)
+        manifest = compute_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)
         missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
         parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
         read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
         job.update(_SESSIONS_SHARE)
-        yield RecordedRange(reader, manifest, span, report_summary.read_summary(read, missing))
+        yield RecordedRange(reader, manifest, span, report_summary.summarize_range(read, missing))
 
 
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:

@@ -109,7 +109,7 @@ class RangeSummary:
         return self.sessions[-1].end if self.sessions else ClusterState()
 
 
-def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
+def summarize_range(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
     """Group the events of `sessions` (oldest first) by incident. `missing` is passed on, and no file is read."""
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:

@@ -136,9 +136,9 @@ class GraphDefinition:
         highest: What the gutter calls the highest of several lines; "" for the name of that line.
         topic: The subscription that the graph needs, if any.
         note: Returns an addition to a line's value, or "", given its samples and a time in seconds since the epoch.
-        absence: Returns why the graph is empty although the cluster is connected.
+        placeholder: Returns why the graph is empty although the cluster is connected.
         is_stepped: Whether a value is valid until the next value.
-        high: The threshold above which a value is drawn as a warning; infinite for none.
+        threshold: A value above it is drawn as a warning; infinite for none.
         valid_s: A longer time without a sample is a gap. Infinite if there are samples only when something happens.
         is_low_bad: Whether the extreme of an incident is the lowest value instead of the highest.
         is_estimate: Whether the values come from the buckets of a histogram.
@@ -155,9 +155,11 @@ class GraphDefinition:
     highest: str = ""
     topic: Topic | None = None
     note: Callable[[Sampled, float], str] = lambda _samples, _at_s: ""
-    absence: Callable[[ClusterState], str] = lambda state: f"No data yet: a status is due every {_period_text(state)}."
+    placeholder: Callable[[ClusterState], str] = lambda state: (
+        f"No data yet: a status is due every {_period_text(state)}."
+    )
     is_stepped: bool = False
-    high: float = math.inf
+    threshold: float = math.inf
     valid_s: float = FRESH_S
     is_low_bad: bool = False
     is_estimate: bool = False
@@ -165,9 +167,9 @@ class GraphDefinition:
     is_listed: bool = True
 
     @property
-    def high_text(self) -> str:
+    def threshold_text(self) -> str:
         """The label of the limit, such as `slow above 128 ms`."""
-        return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
+        return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.threshold)}"
 
     def axis(self, values: Array, usual: float) -> AxisRange:
         """Return a value axis with room for all values.
@@ -204,7 +206,7 @@ def standard_graphs() -> list[GraphDefinition]:
             round_trip,
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
-            absence=lambda state: (
+            placeholder=lambda state: (
                 "No data: the cluster has only one member."
                 if len(state.members) == 1
                 else "No data yet: the leader publishes a value twice per minute."
@@ -218,7 +220,7 @@ def standard_graphs() -> list[GraphDefinition]:
             RATES,
             _commit_lines,
             topic=Topic.STATUS,
-            absence=lambda state: (
+            placeholder=lambda state: (
                 f"No commit rate yet: it needs two status messages (one every {_period_text(state)})."
             ),
             is_low_bad=True,
@@ -231,7 +233,7 @@ def standard_graphs() -> list[GraphDefinition]:
             lag,
             topic=Topic.STATUS,
             note=_catch_up_text,
-            absence=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
+            placeholder=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
             is_of_followers=True,
         ),
         GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True, is_listed=False),
@@ -303,16 +305,16 @@ def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
         topic=Topic.LATENCY,
-        absence=(lambda _state: "No RPC of this kind was sent in this period.")
+        placeholder=(lambda _state: "No RPC of this kind was sent in this period.")
         if is_rare
-        else partial(_latency_absence, is_mix=rpcs[0] == ALL_RPCS),
-        high=SLOW_MS if statistic == "p50" and not is_rare else math.inf,
+        else partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS),
+        threshold=SLOW_MS if statistic == "p50" and not is_rare else math.inf,
         valid_s=math.inf if is_rare else FRESH_S,
         is_of_followers=True,
     )
 
 
-def _latency_absence(state: ClusterState, *, is_mix: bool = False) -> str:
+def _latency_placeholder(state: ClusterState, *, is_mix: bool = False) -> str:
     leader = state.health.leader
     servers = [observer for observer in state.observers.values() if observer.node is not None]
     if leader is None:
@@ -389,7 +391,7 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             _BY_UNIT[graph.unit],
             partial(_by_observer, "measured", graph.key),
             graph.explanation,
-            high=graph.high,
+            threshold=graph.threshold,
             is_low_bad=graph.is_low_bad,
             is_estimate=graph.is_estimate,
         )
@@ -413,7 +415,7 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             else "as the gateway sends it",
             highest="average",
             topic=Topic.LATENCY,
-            absence=_latency_absence,
+            placeholder=_latency_placeholder,
         )
         for rpc in range_rpcs(keys)
     ]
@@ -469,7 +471,7 @@ def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefiniti
         explanation,
         caption,
         topic=Topic.CUSTOM_METRICS,
-        absence=lambda _state: "No data yet: a counter is shown as its increase, which needs two values.",
+        placeholder=lambda _state: "No data yet: a counter is shown as its increase, which needs two values.",
         valid_s=valid_s,
     )
 

@@ -19,7 +19,7 @@ from helios_desktop.core.graphs.samples import (
     Point,
     Polyline,
     Samples,
-    Span,
+    SpanS,
     evenly_spread,
     growth,
     joined,
@@ -77,7 +77,7 @@ class VisibleData(NamedTuple):
         node: Hide the lines of all other members; None to show all.
         blind_ns: Since when no server has reported anything; None if a server reports.
         affected: The members of the focused incident. Their lines supply the extreme, which names no other member.
-        absence: Explains why a graph is empty, given the graph, `state` and `now_ns`.
+        placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
     """
 
     periods: Sequence[Period]
@@ -85,12 +85,12 @@ class VisibleData(NamedTuple):
     now_ns: int
     state: ClusterState
     stopped: str = ""
-    focus_s: Span | None = None
+    focus_s: SpanS | None = None
     pointed_ns: int | None = None
     node: str | None = None
     blind_ns: int | None = None
     affected: tuple[str, ...] = ()
-    absence: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
+    placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
 
     @property
     def end_s(self) -> float:
@@ -170,7 +170,7 @@ class GraphRow:
         lines: `all_lines`, or only the isolated line.
         reading: The text in the gutter.
         axis: The value axis.
-        absence: The placeholder text of an empty graph, otherwise "".
+        placeholder: The placeholder text of an empty graph, otherwise "".
         data: The input of the last `update`.
         off: The visible periods in which the graph's topic was turned off.
     """
@@ -181,7 +181,7 @@ class GraphRow:
         self.all_lines: list[ShownLine] = []
         self.reading = GraphReading()
         self.axis = AxisRange(0.0, 1.0)
-        self.absence = ""
+        self.placeholder = ""
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
@@ -197,7 +197,7 @@ class GraphRow:
         wanted = (line for line in lines if data.node in (None, line.member) or not line.is_member)
         self.all_lines = list(filter(None, map(self._shown, wanted)))
         self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or self.all_lines
-        self.absence = "" if self.lines or self.off else self._absence()
+        self.placeholder = "" if self.lines or self.off else self._placeholder()
         self.axis, self._summaries = self._fit_axis(), None
         self.read(data.pointed_ns)
 
@@ -275,7 +275,7 @@ class GraphRow:
     def text(self) -> str:
         """The reading, for screen readers."""
         first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
-        return ", ".join(part for part in (first, self.reading.detail, self.absence) if part)
+        return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
 
     def legend_rows(self, leader: str | None) -> list[LegendRow]:
         """Return a row per line by name. A graph about followers also has one for `leader`, who has no value."""
@@ -307,7 +307,7 @@ class GraphRow:
         usual = before if len(before) else after[1:]  # the first sample after that time can still sum up a part of it
         return median(evenly_spread(usual)) if len(usual) else math.nan
 
-    def gaps(self, bands: Sequence[Span]) -> Iterator[Span]:
+    def gaps(self, bands: Sequence[SpanS]) -> Iterator[SpanS]:
         """Yield start and end of each visible time without data, in seconds since the epoch.
 
         Args:
@@ -349,11 +349,11 @@ class GraphRow:
         has_ended = is_old or is_blind or self.is_off or math.isinf(self.definition.valid_s)
         return ShownLine(line, samples, visible, points, (last_s, float(samples.values[last])), has_ended)
 
-    def _absence(self) -> str:
+    def _placeholder(self) -> str:
         data = self.data
         if data.node is not None:
             return f"No data about {data.node}"
-        return "No data in this period" if data.focus_s else data.absence(self.definition, data.state, data.now_ns)
+        return "No data in this period" if data.focus_s else data.placeholder(self.definition, data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
         data, text = self.data, self.definition.value_text
@@ -390,7 +390,7 @@ class GraphRow:
             detail = (
                 f"{name} {note}" if note else self.definition.highest or whose_text(name, list(self.current.values()))
             )
-        return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
+        return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
 
     def extreme(self) -> GraphReading | None:
         """Return the extreme value of the focused time, and what is usual for its line outside of that time.
@@ -435,7 +435,7 @@ class GraphRow:
             text(value),
             detail,
             name,
-            is_high=value > self.definition.high,
+            is_high=value > self.definition.threshold,
             extreme="lowest" if sign < 0 else "peak",
             point=(at_s, value),
         )

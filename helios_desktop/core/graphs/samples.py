@@ -15,7 +15,8 @@ _ENOUGH: Final = 20_000
 
 Array = npt.NDArray[np.float64]
 Indices = npt.NDArray[np.intp]
-Span = tuple[float, float]
+SpanS = tuple[float, float]
+"""The start and the end of a time range, in seconds since the epoch."""
 Point = tuple[float, float]
 """The time and the value of a sample."""
 
@@ -246,7 +247,7 @@ def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
 
 def times_without_data(
     lines: Sequence[Polyline], start_s: float, end_s: float, columns: int, valid_s: float = FRESH_S
-) -> list[Span]:
+) -> list[SpanS]:
     """Return start and end of each gap that all lines share. The time before the first point is no gap.
 
     Args:
@@ -265,9 +266,9 @@ def times_without_data(
     return [(max(start_s, first), min(end_s, last)) for first, last in found if last > start_s and first < end_s]
 
 
-def merged_spans(spans: Iterable[Span], min_length: float) -> list[Span]:
+def merged_spans(spans: Iterable[SpanS], min_length: float) -> list[SpanS]:
     """Extend each (start, end) span to at least `min_length`, merge those that overlap, and return them sorted."""
-    merged: list[Span] = []
+    merged: list[SpanS] = []
     for since, until in sorted(span for span in spans if span[0] <= span[1]):
         end = max(until, since + min_length)
         if merged and since <= merged[-1][1]:

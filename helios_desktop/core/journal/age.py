@@ -12,7 +12,7 @@ from helios_desktop.core.model.timestamps import NS
 CONFIRMATION_NS: Final = 3_600 * NS
 
 
-class Span(NamedTuple):
+class RunPart(NamedTuple):
     """A part of one run, with the times that were recorded.
 
     Attributes:
@@ -31,7 +31,7 @@ class Span(NamedTuple):
         return max(0, self.end_ns - self.begin_ns)
 
 
-def estimate_now(spans: Sequence[Span], now_ns: int) -> list[int]:
+def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
     """Return estimates of the current time, in nanoseconds since the epoch.
 
     Args:
@@ -50,7 +50,7 @@ def estimate_now(spans: Sequence[Span], now_ns: int) -> list[int]:
     return estimates
 
 
-def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
+def count_expired(spans: Sequence[RunPart], now_ns: int, age_s: float) -> int:
     """Return how many spans at the start of the list are too old to keep.
 
     A span never expires before an earlier one. A span with a date in the future expires with the next one. But an hour

@@ -128,7 +128,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
     return connection
 
 
-def open_recording(path: Path) -> GuardedConnection:
+def create_recording(path: Path) -> GuardedConnection:
     """Create a recording for writing. Once closed, it is a single file. `path` must not exist."""
     _check_sqlite()
     path = resolve_output(path)

@@ -146,7 +146,7 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
             yield StoredEvent(number, line.received_ns, seq, event_type, node, line.observer, 0, None, line.text, line)
 
 
-def event_row(number: int, seq: int, event: Event) -> EventRow:
+def event_columns(number: int, seq: int, event: Event) -> EventRow:
     """Return the values of `EVENT_COLUMNS` for `insert_events`.
 
     Args:

@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.errors import (
     FAILURES,
     PRIMARY_CODE,
@@ -30,10 +30,18 @@ from helios_desktop.core.journal.errors import (
     is_damage,
     reason_of,
 )
-from helios_desktop.core.journal.manifest import MANIFEST, Manifest, encode_manifest, find_manifest
+from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_manifest, encode_manifest
 from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, is_locked, move_existing, remove, restore_moved
+from helios_desktop.core.system.files import (
+    PARTS,
+    WAL_SUFFIX,
+    is_locked,
+    move_existing,
+    remove,
+    restore_moved,
+    temporary_sibling,
+)
 from helios_desktop.core.system.portable import join_command
 
 _HEADER_BYTES: Final = 100
@@ -205,7 +213,7 @@ class NewFile:
             now_ns: The time of creation, in nanoseconds since the epoch.
         """
         with closing(JournalReader(self.path)) as reader:
-            manifest = replace(find_manifest(reader), program=program, created_ns=now_ns)
+            manifest = replace(compute_manifest(reader), program=program, created_ns=now_ns)
         with self.connection:
             self.connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (MANIFEST, encode_manifest(manifest)))
         return manifest
@@ -217,11 +225,11 @@ def new_recording(target: Path) -> Iterator[NewFile]:
 
     The caller commits. Raises `RecordingError` if it cannot be written, or if another process is recording there.
     """
-    unfinished = beside(target, ".part")
+    unfinished = temporary_sibling(target, ".part")
     try:
         _refuse_folder(target)
         _refuse_locked(target)
-        with closing(open_recording(unfinished)) as connection:
+        with closing(create_recording(unfinished)) as connection:
             # After any error the file is deleted, so it needs no rollback, and no sync before it is complete.
             connection.execute("PRAGMA journal_mode = OFF")
             connection.execute("PRAGMA synchronous = OFF")

@@ -94,10 +94,10 @@ def read_manifest(reader: JournalReader) -> Manifest:
     stored = decode_manifest(reader.meta().get(MANIFEST, ""))
     if stored is not None:
         return replace(stored, notes=len(reader.notes()))
-    return find_manifest(reader)
+    return compute_manifest(reader)
 
 
-def find_manifest(reader: JournalReader) -> Manifest:
+def compute_manifest(reader: JournalReader) -> Manifest:
     """Compute the manifest from the tables."""
     meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
     return Manifest(

@@ -19,7 +19,7 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.journal.age import Span, count_expired
+from helios_desktop.core.journal.age import RunPart, count_expired
 from helios_desktop.core.journal.database import check_cancelled, open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError
 from helios_desktop.core.journal.writer import delete_chunks
@@ -285,7 +285,7 @@ def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) 
     return bool(found)
 
 
-def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[Span]:
+def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[RunPart]:
     """Return one span per segment, and one for what was recorded after the last segment."""
     corrections, later_ns = {}, 0
     for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():
@@ -293,14 +293,14 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
         # A run without a change of the clock is the first of its process. The process before had its own clock.
         later_ns = later_ns + change_ns if change_ns else 0
     spans = [
-        Span(segment.begin_ns, last_received_ns(connection, segment), corrections.get(segment.run, 0))
+        RunPart(segment.begin_ns, last_received_ns(connection, segment), corrections.get(segment.run, 0))
         for segment in segments
     ]
     after_seq, begin_ns, *_rest = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])[-1]
     last = connection.execute(
         "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
     ).fetchone()
-    return [*spans, Span(begin_ns, begin_ns if last is None else last[0])]
+    return [*spans, RunPart(begin_ns, begin_ns if last is None else last[0])]
 
 
 def _delete_segment(connection: sqlite3.Connection, segment: Segment) -> None:

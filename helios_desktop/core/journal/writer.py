@@ -18,7 +18,7 @@ from helios_desktop.core.journal.chunk import (
     decode_lines,
     line_of,
 )
-from helios_desktop.core.journal.events import EventRow, event_row, insert_events, is_periodic
+from helios_desktop.core.journal.events import EventRow, event_columns, insert_events, is_periodic
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event import Event, RecordedObservation
@@ -238,7 +238,7 @@ class Writer:
                 if periodic is None and is_own and is_periodic(event):
                     periodic = Periodic(len(numbers), event.type, event.node)
                 else:
-                    rows.append(event_row(number, seq, event))
+                    rows.append(event_columns(number, seq, event))
                 numbers.append(number)
                 self._last_event = number
             chunk = self._chunk_for(seq, numbers[0] if numbers else self._last_event + 1)
@@ -274,7 +274,7 @@ class Writer:
         found = self._connection.execute("SELECT seq FROM event WHERE id = ?", (number,)).fetchone()
         if found is not None:  # otherwise it was deleted, or never recorded
             self._connection.execute("DELETE FROM event WHERE id = ?", (number,))
-            insert_events(self._connection, [event_row(number, seq or found[0], event)])
+            insert_events(self._connection, [event_columns(number, seq or found[0], event)])
 
     # Everything else
 

@@ -324,7 +324,7 @@ def point_text(at_ns: int, zone: Zone, *, with_day: bool = False, step_s: float 
     return (f"{day_text(at_ns, zone)} " if with_day else "") + clock
 
 
-class Clock:
+class TimeFormatter:
     """Formats the times of one report. Its range decides whether times need a date or a UTC offset.
 
     Args:

@@ -39,7 +39,7 @@ def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
     return nullcontext() if source is None else source.keep_logins(config.endpoint(config.address))
 
 
-async def hand_over(logins: AsyncExitStack) -> None:
+async def release_logins_later(logins: AsyncExitStack) -> None:
     """Wait 15 s, so that a monitor can find all members, then close the stack that holds `keep_logins`."""
     async with logins:
         await asyncio.sleep(_HANDOVER_S)

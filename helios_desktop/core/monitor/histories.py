@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.continuation import last_seen_in
 from helios_desktop.core.cluster.state import LastSeen
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.age import Span, estimate_now
+from helios_desktop.core.journal.age import RunPart, estimate_now
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import OWNER, PLACES
@@ -161,10 +161,10 @@ def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
         now_ns: The current time, in epoch nanoseconds.
         age_s: The age above which data is deleted.
     """
-    histories, spans = list_histories(folder), list[Span]()
+    histories, spans = list_histories(folder), list[RunPart]()
     for history in histories:
         with suppress(RecordingError), opened(history.path) as reader:
-            spans += (Span(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks())
+            spans += (RunPart(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks())
     limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS
     for history in histories:
         if history.key.places and 0 < history.first_ns < limit_ns:
@@ -174,10 +174,10 @@ def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
                 _log.warning("old data was not deleted from %s: %s", history.path, reason_of(error))
 
 
-def _without_overlaps(spans: Iterable[Span]) -> list[Span]:
+def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:
     """Return the spans in order, so that a minute counts once, however many clusters were recorded in it."""
-    merged: list[Span] = []
+    merged: list[RunPart] = []
     for span in sorted(spans):
         end_ns = merged[-1].end_ns if merged else span.begin_ns
-        merged.append(Span(max(span.begin_ns, end_ns), max(span.end_ns, end_ns)))
+        merged.append(RunPart(max(span.begin_ns, end_ns), max(span.end_ns, end_ns)))
     return merged

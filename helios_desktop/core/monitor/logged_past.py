@@ -8,7 +8,7 @@ from itertools import chain
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.monitor.cluster_check import hand_over, keep_logins
+from helios_desktop.core.monitor.cluster_check import keep_logins, release_logins_later
 from helios_desktop.core.sources.registry import LIVE_SOURCES, member_source
 from helios_desktop.core.sources.source import FilesError, MemberSource, OnProgress
 from helios_desktop.core.system.tasks import Tasks
@@ -44,7 +44,7 @@ async def with_logged_past(
         await logins.enter_async_context(keep_logins(config))
         endpoints = [config.endpoint(address) for address in config.addresses]
         contents = await source.read_past(endpoints, since_ns, on_progress)
-        tasks.start(hand_over(logins.pop_all()), "logins")
+        tasks.start(release_logins_later(logins.pop_all()), "logins")
         await asyncio.sleep(0)  # a task that is cancelled before it has begun would release nothing
     rest = iter(contents.observations)
     first = next(rest, None)

@@ -106,7 +106,7 @@ class Opener:
 
         found = await run(work)
         try:
-            replay = await open_replay(found.path, target_of(found.manifest, path), found.at_ns)
+            replay = await open_replay(found.path, config_of_recording(found.manifest, path), found.at_ns)
         except EmptyError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
@@ -156,7 +156,7 @@ def _is_intact(reader: JournalReader) -> bool:
     return bool(found == "ok")
 
 
-def target_of(manifest: Manifest, path: Path) -> ClusterConfig:
+def config_of_recording(manifest: Manifest, path: Path) -> ClusterConfig:
     """Return the cluster of a recording, without credentials. If it has no name, the stem of `path` is used."""
     addresses: list[Address] = []
     for source in manifest.sources[:_MAX_ADDRESSES]:

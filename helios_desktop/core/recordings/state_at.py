@@ -217,7 +217,7 @@ def state_before(reader: JournalReader) -> ClusterState:
         return state_at(reader, run_of(reader.runs(), chunk.first_seq), chunk.first_seq - 1)
 
 
-def state_then(reader: JournalReader, at_ns: int) -> ClusterState:
+def state_at_time(reader: JournalReader, at_ns: int) -> ClusterState:
     """Return the state at a time, or after the first observation if that is later; `now_ns` of the state says which.
 
     Raises `EmptyError` and `sqlite3.Error`.

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 from typing import IO, Final, Self
 
-from helios_desktop.core.system.files import LOCK, PARTS, beside, is_locked
+from helios_desktop.core.system.files import LOCK, PARTS, is_locked, temporary_sibling
 from helios_desktop.core.system.root import keep_permissions, resolve_output
 
 _DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
@@ -49,7 +49,7 @@ class AtomicFile:
         self.file: IO[bytes]
 
     def __enter__(self) -> Self:
-        temporary = beside(self._path, ".part")
+        temporary = temporary_sibling(self._path, ".part")
         self.file = open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
         self._temporary = temporary
         return self

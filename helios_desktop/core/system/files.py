@@ -30,7 +30,7 @@ def size_of(path: Path) -> int:
     return sizes
 
 
-def beside(path: Path, ending: str) -> Path:
+def temporary_sibling(path: Path, ending: str) -> Path:
     """Return a random hidden path in the folder of `path`, with a suffix such as ".part". No file is created.
 
     The name is never too long for the file system.
@@ -57,7 +57,7 @@ def move_existing(path: Path) -> Path | None:
     """Rename the files at `path` to a hidden name and return it, None if there are none. Raises OSError."""
     if not any(Path(f"{path}{ending}").exists() for ending in PARTS):
         return None
-    old = beside(path, ".old")
+    old = temporary_sibling(path, ".old")
     rename(path, old)
     return old
 

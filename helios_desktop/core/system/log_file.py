@@ -18,7 +18,7 @@ from typing import Final
 
 import platformdirs
 
-from helios_desktop.core.system.tracebacks import error_text
+from helios_desktop.core.system.tracebacks import traceback_text
 from helios_desktop.core.system.version import PROGRAM
 
 LEVELS: Final = ("debug", "info", "warning", "error")
@@ -111,7 +111,7 @@ class _LineFormatter(logging.Formatter):
         message = str(record.msg) % tuple(map(_redacted, values)) if values else str(record.msg)
         line = f"{at} {record.levelname} {record.process} {record.name}: {message.rstrip()}"
         error = record.exc_info[1] if record.exc_info else None
-        return line if error is None else f"{line}\n{error_text(error).rstrip()}".replace("\n", "\n  ")
+        return line if error is None else f"{line}\n{traceback_text(error).rstrip()}".replace("\n", "\n  ")
 
 
 def _redacted(value: object) -> object:

@@ -37,7 +37,7 @@ def error_kind(error: BaseException) -> str:
             return name
 
 
-def error_text(error: BaseException) -> str:
+def traceback_text(error: BaseException) -> str:
     """Return the types and tracebacks of an error and its causes, without the messages, which can hold secrets."""
     return "\n".join(_error_lines(error)) + "\n"
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.cluster.rules.commands import PLAIN_HOST, address_arguments, fill, host_login, over_ssh
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Query
+from helios_desktop.core.cluster.rules.rule import ON_HOST, ToolQuery
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Role
@@ -15,8 +15,8 @@ from helios_desktop.etcd.live.etcdctl import advice_programs
 from helios_desktop.etcd.logs import LOGS
 
 QUERIES: Final[dict[str, str]] = {
-    Query.MEMBER_LIST: "{etcdctl} member list -w table",
-    Query.STATUS: "{etcdctl} endpoint status --cluster -w table",
+    ToolQuery.MEMBER_LIST: "{etcdctl} member list -w table",
+    ToolQuery.STATUS: "{etcdctl} endpoint status --cluster -w table",
 }
 _PROGRAMS: Final = {MEMBERS.name: advice_programs, LOGS.name: programs_of_layout}
 _SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")

@@ -33,12 +33,12 @@ from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
 from helios_desktop.etcd.logs.timeline.identities import (
     ClusterLogs,
     MemberLog,
-    Span,
+    SpanNs,
     identify,
     merge_spans,
 )
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes
-from helios_desktop.etcd.logs.timeline.members import Run, Timeline
+from helios_desktop.etcd.logs.timeline.members import MemberTimeline, Run
 
 _SLOWNESS: Final = frozenset({"slow_disk", "disk_hangs"})
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
@@ -131,7 +131,7 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
             yield fault
 
 
-def _merged_times(cluster: ClusterLogs) -> Span | None:
+def _merged_times(cluster: ClusterLogs) -> SpanNs | None:
     """Return the time in which a line stands for several changes of a member, as in a very long log."""
     entries = (entry for log in cluster.logs.values() for entry in log.entries)
     lines = [
@@ -174,7 +174,7 @@ def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
         yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
 
 
-def _steps(past: ClusterPast, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
+def _steps(past: ClusterPast, stops: Stops, timeline: MemberTimeline) -> Iterator[RaftStep]:
     member = timeline.log.member_id
     ends = {stop.run: stop for stop in stops.by_member[member]}
     for run in timeline.runs:

@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, fold
+from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, normalize
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
 from helios_desktop.qt.style.measures import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import PAD
@@ -65,7 +65,7 @@ class PaletteModel(QAbstractListModel):
     def search(self, query: str) -> None:
         """Show the entries that match the query."""
         self.beginResetModel()
-        self.words = tuple(fold(query).split())
+        self.words = tuple(normalize(query).split())
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
         found = self._titles.find(query, self._recent)
         # The sort is stable, so both parts keep their ranking.
@@ -184,7 +184,7 @@ def _draw_marked(
 
 def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
     """Return the positions of the letters where a word of the text begins with one that was typed."""
-    folded = fold(text)
+    folded = normalize(text)
     return frozenset(
         at
         for word in words

@@ -48,7 +48,7 @@ class Titles:
     """
 
     def __init__(self, titles: Sequence[tuple[str, str]]) -> None:
-        self._titles = [(fold(title), fold(keywords)) for title, keywords in titles]
+        self._titles = [(normalize(title), normalize(keywords)) for title, keywords in titles]
 
     def find(self, query: str, recent: Mapping[int, int] | None = None) -> list[Match]:
         """Return the titles that match every word of the query, best first.
@@ -58,7 +58,7 @@ class Titles:
         `recent` maps the indices of recently used titles to their place in that list: these come first in their rank.
         """
         recent = recent or {}
-        typed = fold(query[:_MAX_LETTERS]).strip()
+        typed = normalize(query[:_MAX_LETTERS]).strip()
         patterns = [(_beginning(word), _letters_in_order(word)) for word in typed.split()]
         ranked = []
         for index, (title, keywords) in enumerate(self._titles):
@@ -81,7 +81,7 @@ class Titles:
         return [Match(index, letters) for _rank, index, letters in sorted(ranked, key=lambda found: found[:2])]
 
 
-def fold(text: str) -> str:
+def normalize(text: str) -> str:
     """Return the text in lower case and without accents. Each character stays at its position."""
     if text.isascii():
         return text.lower()

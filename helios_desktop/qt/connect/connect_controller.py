@@ -14,7 +14,7 @@ from shiboken6 import isValid
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.monitor.cluster_check import ClusterCheck, hand_over, keep_logins
+from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -276,7 +276,7 @@ class ConnectController:
             ):
                 await logins.aclose()
             else:
-                self._tasks.start(hand_over(logins))
+                self._tasks.start(release_logins_later(logins))
         return chosen or dialog.answer
 
     async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:

@@ -26,7 +26,7 @@ from helios_desktop.core.graphs.definitions import (
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
 from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.query import start_of
-from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
@@ -61,7 +61,7 @@ from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import Measures, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import measure_text
-from helios_desktop.qt.wording.absences import graph_absence
+from helios_desktop.qt.wording.placeholders import graph_placeholder
 
 if TYPE_CHECKING:
     from helios_desktop.qt.graphs.stack import GraphStack
@@ -235,7 +235,7 @@ class GraphCanvas(QWidget):
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
-    def known_s(self) -> Span:
+    def known_s(self) -> SpanS:
         """The time of the first data and the view's current time, in seconds since the epoch."""
         return self._first_s(), self.view.now_ns / NS
 
@@ -299,7 +299,7 @@ class GraphCanvas(QWidget):
     def _read_ns(self) -> int | None:
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
-    def read(self, at_ns: int | None) -> None:
+    def show_values_at(self, at_ns: int | None) -> None:
         """Move the pointer line to a time, and show its values in the legends; None for the selected or latest time."""
         self.pointed_ns = at_ns
         for graph in self.graphs:
@@ -357,11 +357,11 @@ class GraphCanvas(QWidget):
         explained: set[str] = set()
         for graph in self.graphs:
             graph.update(self.data)
-            if graph.absence and self._loader.is_loading:
-                graph.absence = "Loading…"
-            elif graph.absence and graph.absence in explained:
-                graph.absence = "No data"
-            explained.add(graph.absence)
+            if graph.placeholder and self._loader.is_loading:
+                graph.placeholder = "Loading…"
+            elif graph.placeholder and graph.placeholder in explained:
+                graph.placeholder = "No data"
+            explained.add(graph.placeholder)
         self.gutter = self._gutter_px()
         if self._plot_px != width:  # other names or labels need another width
             self.redraw()
@@ -389,7 +389,7 @@ class GraphCanvas(QWidget):
             data = VisibleData(
                 periods, self.scale, end_ns, view.state, "", selected, self._read_ns, self.shown.follower
             )
-            return data._replace(absence=graph_absence)
+            return data._replace(placeholder=graph_placeholder)
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         return VisibleData(
             periods,
@@ -401,7 +401,7 @@ class GraphCanvas(QWidget):
             self._read_ns,
             self.shown.follower,
             blind_since_ns(view.state),
-            absence=graph_absence,
+            placeholder=graph_placeholder,
         )
 
     def _style_of(self, periods: Sequence[Period]) -> GraphStyle:

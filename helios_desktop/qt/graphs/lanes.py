@@ -25,7 +25,6 @@ from helios_desktop.core.graphs.lanes import (
     with_term,
 )
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
@@ -101,7 +100,7 @@ class Lanes:
         self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
         self.elections: Sequence[Elections] = ()
         """Those that are too close together for the names of their leaders."""
-        self._off: Sequence[Span] = ()
+        self._off: Sequence[tuple[float, float]] = ()
         self._focus: Incident | None = None
         self._end_ns = 0
 
@@ -347,7 +346,7 @@ def _draw_unknown(painter: QPainter, theme: Theme, left: float, right: float, *,
 
 def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], width_px: float) -> None:
     """Write the captions that have room. Those about trouble, which have no right end, go before the others."""
-    taken: list[Span] = []
+    taken: list[tuple[float, float]] = []
     for caption in sorted(captions, key=lambda caption: (math.isfinite(caption.right), caption.left)):
         for text in caption.texts:
             width, left = measure_text(text, px), caption.left + _GAP_PX if caption.left else 0

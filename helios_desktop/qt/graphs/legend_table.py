@@ -141,7 +141,11 @@ class LegendTable(QTableWidget):
                 side = Qt.AlignmentFlag.AlignRight if column else Qt.AlignmentFlag.AlignLeft
                 item.setTextAlignment(side | Qt.AlignmentFlag.AlignVCenter)
             ink = (
-                theme.text_tertiary if value is None else theme.warning if value > graph.definition.high else theme.text
+                theme.text_tertiary
+                if value is None
+                else theme.warning
+                if value > graph.definition.threshold
+                else theme.text
             )
             item.setText(text)
             is_link = column in (_VALUE, _PEAK) and value is not None

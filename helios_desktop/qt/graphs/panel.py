@@ -15,7 +15,7 @@ from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.periods import IncidentMark
-from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.canvas import GraphCanvas
@@ -49,7 +49,7 @@ class GraphsPanel(GraphCanvas):
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__(view, settings, tasks)
-        self._announced: Span | None = None
+        self._announced: SpanS | None = None
         self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
         self._settled.timeout.connect(self._announce_range)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
@@ -60,7 +60,7 @@ class GraphsPanel(GraphCanvas):
     def point(self, at_ns: int | None) -> None:
         """Show the values at a time that another panel points at; None for the latest ones."""
         if at_ns != self.pointed_ns:
-            self.read(at_ns)
+            self.show_values_at(at_ns)
 
     def _point_at(self, at_ns: int | None) -> None:
         self.point(at_ns)

@@ -10,7 +10,6 @@ from PySide6.QtGui import QColor, QPainter
 from helios_desktop.core.graphs.bands import Band, label_order, label_sides
 from helios_desktop.core.graphs.definitions import GraphLine
 from helios_desktop.core.graphs.graph import GraphRow
-from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.member_colours import MemberColour
@@ -103,7 +102,7 @@ class PlacedGraph:
     def paint(self, painter: QPainter) -> None:
         """Draw the reason why the graph is empty, if it is. `Plot` draws the lines."""
         area, style = self.area, self.style
-        y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.absence)
+        y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.placeholder)
         draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
 
     def ticks(self) -> list[tuple[float, str]]:
@@ -153,7 +152,7 @@ def paint_outages(painter: QPainter, style: GraphStyle, scale: TimeScale, area: 
         scale: The visible time range.
         area: The rectangle to shade, which is as wide as `scale`.
     """
-    px, taken = style.measures.axis, list[Span]()
+    px, taken = style.measures.axis, list[tuple[float, float]]()
 
     def part(since_ns: int, until_ns: int) -> QRectF:
         left = scale.clip(since_ns)

@@ -130,12 +130,14 @@ class Plot:
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
         graph, theme = self._placed.graph, self._placed.style.theme
-        (high,) = graph.axis.position(np.array([graph.definition.high]))  # log mode does not map an `InfiniteLine`
-        if graph.definition.high < graph.axis.top:
-            self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
+        (threshold,) = graph.axis.position(
+            np.array([graph.definition.threshold])
+        )  # log mode does not map an `InfiniteLine`
+        if graph.definition.threshold < graph.axis.top:
+            self._rule(threshold, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
             colour, stroke = self._placed.pen_of(line.line)
-            parts = split_at(line.points, graph.definition.high, graph.axis.position)
+            parts = split_at(line.points, graph.definition.threshold, graph.axis.position)
             for part, part_colour in zip(parts, (colour, theme.warning), strict=True):
                 if len(part.x):
                     self._curve(part, part_colour, stroke)

@@ -10,7 +10,7 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
-from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     age_text,
@@ -58,8 +58,8 @@ class VisibleRange(QObject):
         self._settings = settings
         length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
-        self.selected: Span | None = None
-        self.recorded: Span | None = None
+        self.selected: SpanS | None = None
+        self.recorded: SpanS | None = None
         self._opens_whole = False
         self._room_s: int | None = self.length_s
         """The length that the data of a new cluster needs; None once the user has chosen a length."""
@@ -111,7 +111,7 @@ class VisibleRange(QObject):
             self.selected = None
             self.changed.emit()
 
-    def visible(self, now_ns: int, first_s: float, columns: int) -> Span:
+    def visible(self, now_ns: int, first_s: float, columns: int) -> SpanS:
         """Return start and end of the range to draw, in seconds since the epoch.
 
         Args:
@@ -153,7 +153,7 @@ def length_text(length_s: int) -> str:
     return {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}.get(length_s) or age_text(length_s * NS)
 
 
-def range_after_key(key: int, view: Span) -> Span | None:
+def range_after_key(key: int, view: SpanS) -> SpanS | None:
     """Return the time range after a key press: Left and Right move it by a tenth, plus and minus zoom.
 
     Args:
@@ -225,7 +225,7 @@ class RangeDialog(ModalDialog):
         times: Determines the time zone of the fields.
     """
 
-    def __init__(self, parent: QWidget, time_range: VisibleRange, view: Span, known: Span, times: TimeStyle) -> None:
+    def __init__(self, parent: QWidget, time_range: VisibleRange, view: SpanS, known: SpanS, times: TimeStyle) -> None:
         super().__init__("Time range", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)

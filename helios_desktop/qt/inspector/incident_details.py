@@ -18,7 +18,7 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.recordings.state_at import EmptyError, state_then
+from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
@@ -206,7 +206,7 @@ def _has_failed_link(state: ClusterState) -> bool:
 def _read_state(path: Path, since_ns: int, until_ns: int) -> ClusterState | None:
     try:
         with JournalReader(path) as reader:
-            states = (state_then(reader, since_ns + round(share * (until_ns - since_ns))) for share in _SHARES)
+            states = (state_at_time(reader, since_ns + round(share * (until_ns - since_ns))) for share in _SHARES)
             return next(
                 (state for state in states if since_ns <= state.now_ns <= until_ns and _has_failed_link(state)), None
             )

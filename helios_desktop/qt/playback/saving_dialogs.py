@@ -36,7 +36,7 @@ from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, default_path, radio_rows
 
-Span = tuple[int | None, int | None]
+BoundsNs = tuple[int | None, int | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
 
 
@@ -52,7 +52,7 @@ class TimeSpanOption:
     """
 
     text: str
-    span: Span
+    span: BoundsNs
     detail: str = ""
     is_default: bool = False
 
@@ -72,7 +72,7 @@ class FileKind:
     suffix: str
 
 
-WriteSpan = Callable[[Span, Path, Progress, IsCancelled], Awaitable[str]]
+WriteSpan = Callable[[BoundsNs, Path, Progress, IsCancelled], Awaitable[str]]
 """Writes the file for a time range, like a `Write`."""
 
 
@@ -128,7 +128,7 @@ Range = tuple[int, int]
 """From and until, in epoch nanoseconds."""
 _MINUTE_NS: Final = 60 * NS
 
-_WriteFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
+_WriteFrom = Callable[[Path, BoundsNs, Path, Progress, IsCancelled], Awaitable[str]]
 """Creates a file from the recording."""
 
 
@@ -185,7 +185,9 @@ class SaveController:
         )
         return self._open(kind, partial(_report, zone_of(self._view.times), description), selected, view, description)
 
-    async def _save(self, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+    async def _save(
+        self, source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled
+    ) -> str:
         message = await _save(source, span, path, progress, is_cancelled)
         self._saved(path)
         return message
@@ -257,7 +259,7 @@ def time_span_options(
     return tuple(found)
 
 
-async def _save(source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+async def _save(source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
     def work(report_progress: Progress, should_stop: IsCancelled) -> tuple[Manifest, int]:
         if path.resolve() == source.resolve():
             raise WritingError("This is the open recording. Choose another name.")
@@ -286,7 +288,7 @@ async def _report(
     zone: tzinfo | None,
     description: IncidentDescription | None,
     source: Path,
-    span: Span,
+    span: BoundsNs,
     path: Path,
     progress: Progress,
     is_cancelled: IsCancelled,

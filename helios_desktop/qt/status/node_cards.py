@@ -124,11 +124,11 @@ class NodeCard(RowButton):
         self._drawn: tuple[object, ...] = ()
         self._symbol, self._name = Symbol(), make_label(font=ui_font(_TITLE_SIZE, SEMIBOLD))
         self._state, self._note = make_label(kind="dim", font=ui_font(_TITLE_SIZE)), make_label(kind="dim")
-        self._absence = ElidedLabel("dim")
+        self._placeholder = ElidedLabel("dim")
         self._values = [_Value(view) for _column in range(_MAX_VALUES)]
         self.links = [value.link for value in self._values]
         title = hbox(self._symbol, self._name, self._state, None, self._note)
-        rows = vbox(title, hbox(*self._values, self._absence, gap=PAD), None, gap=3, margins=(PAD, GAP, PAD, GAP))
+        rows = vbox(title, hbox(*self._values, self._placeholder, gap=PAD), None, gap=3, margins=(PAD, GAP, PAD, GAP))
         rows.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(rows)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -161,8 +161,8 @@ class NodeCard(RowButton):
             column.setEnabled(not (view.is_replay and number < len(values) and values[number].is_off))
         for value, column in zip(values, self._values, strict=False):
             column.show_value(value, card.node)
-        self._absence.show_line(card.cause)
-        self._absence.setVisible(labels is not None and not values)
+        self._placeholder.show_line(card.cause)
+        self._placeholder.setVisible(labels is not None and not values)
         self._show_title(room - self._symbol.width() - 4 * GAP - 2)
 
     def _show_title(self, room: float) -> None:
@@ -170,7 +170,7 @@ class NodeCard(RowButton):
         room -= measure_text(card.state, _TITLE_SIZE)
         name = fit_name(self._view.names, card.node, _TITLE_SIZE, room)
         room -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)
-        notes = (card.cause, *card.cause_parts[:1]) if card.cause and self._absence.isHidden() else (card.note,)
+        notes = (card.cause, *card.cause_parts[:1]) if card.cause and self._placeholder.isHidden() else (card.note,)
         show_text(self._name, name)
         show_text(self._state, card.state)
         show_text(self._note, next((note for note in notes if measure_text(note, BODY) <= room), ""))

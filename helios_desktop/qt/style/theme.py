@@ -43,7 +43,7 @@ _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.t
 """TrueType, because Qt draws OpenType outlines much bolder on a dark background."""
 
 
-class Band(NamedTuple):
+class StateColours(NamedTuple):
     """The colours of a filled area that shows a state: the header of the window, the card of a node or of a cluster.
 
     Attributes:
@@ -141,17 +141,17 @@ class Theme:
         font.setFeature(QFont.Tag("calt"), 0)
         return font
 
-    def band(self, level: Health) -> Band:
+    def band(self, level: Health) -> StateColours:
         """Return the colours of an area that shows this state. A healthy one is the window itself."""
         match level:
             case Health.HEALTHY:
-                return Band(self.background, self.text, self.text_secondary, self.text_tertiary, self.surface)
+                return StateColours(self.background, self.text, self.text_secondary, self.text_tertiary, self.surface)
             case Health.DEGRADED:
-                return Band(
+                return StateColours(
                     self.warning_band, self.warning_text, self.text, self.warning_band_secondary, self.warning_button
                 )
             case Health.CRITICAL:
-                return Band(
+                return StateColours(
                     self.critical_fill,
                     self.on_critical,
                     self.on_critical,
@@ -159,7 +159,9 @@ class Theme:
                     self.critical_button,
                 )
             case Health.UNKNOWN:
-                return Band(self.surface, self.text, self.text_secondary, self.text_tertiary, self.dialog_button)
+                return StateColours(
+                    self.surface, self.text, self.text_secondary, self.text_tertiary, self.dialog_button
+                )
 
     def role_colour(self, role: Role) -> QColor:
         """Return the colour of a role's symbol. Only problems have a colour of their own."""

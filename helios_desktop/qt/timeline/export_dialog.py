@@ -159,7 +159,7 @@ class ExportDialog(WritingDialog):
         self.is_utc.setEnabled(not self.format.is_json)
         self.is_utc.setToolTip("This format always uses UTC" if self.format.is_json else "")
         self.format_note.setText(as_sentence(self.format.description))
-        self.write.setEnabled(True)  # saving need not wait for the preview
+        self.save_button.setEnabled(True)  # saving need not wait for the preview
         self.copy.setEnabled(False)
         self._run("preview", self._preview(self._request()))
 
@@ -173,7 +173,7 @@ class ExportDialog(WritingDialog):
         self._row_size = sum(map(len, lines)) / max(1, len(lines))
         is_table = request.format is Format.CSV
         self.preview.setPlainText(_as_table(lines) if is_table and lines else "".join(lines).rstrip())
-        self.write.setEnabled(bool(lines) and not self.is_writing)
+        self.save_button.setEnabled(bool(lines) and not self.is_writing)
         self.copy.setEnabled(bool(lines))
         self._show_size()
         if not lines:

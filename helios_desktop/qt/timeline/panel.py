@@ -31,7 +31,7 @@ from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 
-Span = tuple[int, int]
+SpanNs = tuple[int, int]
 
 
 class TimelinePanel(QWidget):
@@ -53,7 +53,7 @@ class TimelinePanel(QWidget):
     """The user wants to see this `Row`."""
     page_changed = Signal()
 
-    def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], Span | None]) -> None:
+    def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], SpanNs | None]) -> None:
         super().__init__()
         self._view, self._tasks, self._chosen_ns = view, tasks, chosen_ns
         self.pinned_ns: Callable[[], int | None] = lambda: None
@@ -67,8 +67,8 @@ class TimelinePanel(QWidget):
         self._loader: Loader | None = None
         self._loading = LatestTask(tasks)
         self._file: OpenFile | None = None
-        self._selected_ns: Span | None = None
-        self._following_ns: Span | None = None
+        self._selected_ns: SpanNs | None = None
+        self._following_ns: SpanNs | None = None
         self._asked: Query | None = None
         self._periodic: int | None = None  # their count, which comes after the page
         self._problem = ""
@@ -149,7 +149,7 @@ class TimelinePanel(QWidget):
         if self._has_page and not self.is_loading and (self._origin[1] is not None or self.query != self._asked):
             self._load(Pager.held if self._is_held else Pager.followed)
 
-    def show_range(self, span_ns: Span | None) -> None:
+    def show_range(self, span_ns: SpanNs | None) -> None:
         """List only the time range that was selected on the graphs; None for no limit."""
         self._selected_ns = span_ns
         self._show_query()

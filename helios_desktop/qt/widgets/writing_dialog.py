@@ -66,7 +66,7 @@ class WritingDialog(ModalDialog):
 
     Attributes:
         path: The text field with the file name.
-        write: The *Save* button.
+        save_button: The *Save* button.
     """
 
     written = Signal(str, object)
@@ -85,7 +85,7 @@ class WritingDialog(ModalDialog):
         self.path = QLineEdit(str(path))
         self.progress = QProgressBar()
         self.message = make_note()
-        self.write = QPushButton("Save")
+        self.save_button = QPushButton("Save")
         self.cancel = QPushButton("Cancel")
         self._browse = QPushButton("Choose…")
 
@@ -142,7 +142,7 @@ class WritingDialog(ModalDialog):
             choices: The widgets that are disabled while the file is written.
             left: Further widgets for the left of the footer.
         """
-        self._choices = (*choices, self.path, self._browse, self.write)
+        self._choices = (*choices, self.path, self._browse, self.save_button)
         self.path.setAccessibleName("File")
         self.progress.setAccessibleName("Progress")
         self.progress.setRange(0, _PROGRESS_STEPS)
@@ -155,11 +155,11 @@ class WritingDialog(ModalDialog):
         add_row(form, "File", self.path, file)
         self.body.setSpacing(PAD)
         self.body.addLayout(stacked(form, *parts, self.message, spacing=PAD))
-        self.add_buttons(self.cancel, self.write, left=(*left, self.progress))
+        self.add_buttons(self.cancel, self.save_button, left=(*left, self.progress))
         self.path.textChanged.connect(self._path_changed)
         self._browse.clicked.connect(self.choose_file)
         self.cancel.clicked.connect(self.reject)
-        self.write.clicked.connect(self.start)
+        self.save_button.clicked.connect(self.start)
         self._path_changed()
 
     async def _write(self, path: Path, write: Write) -> None:

@@ -19,13 +19,13 @@ from helios_desktop.qt.commands.actions import (
     needs_demo,
     needs_live_cluster,
 )
-from helios_desktop.qt.shown import AllClusters, File, Live, Past, Paused, StartPage, live_of
+from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, Past, Paused, live_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
 _IN_FRONT: Final = {
-    StartPage: "this page",
-    AllClusters: "this page",
+    OnStartPage: "this page",
+    OnAllClusters: "this page",
     Live: "the cluster",
     Paused: "the paused view",
     Past: "the history",
@@ -43,8 +43,8 @@ def action_context(view: ViewContext) -> ActionContext:
         has_history=source is not None and source.recording_path is not None,
         is_replay=view.is_replay,
         has_live=live_of(shown) is not None,
-        in_front="" if shown == StartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],
-        is_start_page=isinstance(shown, StartPage),
+        in_front="" if shown == OnStartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],
+        is_start_page=isinstance(shown, OnStartPage),
         is_demo=view.demo is not None,
         compares_data=monitor is not None and monitor.can_compare_data,
     )

@@ -22,7 +22,7 @@ from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
-from helios_desktop.qt.style.theme import Band
+from helios_desktop.qt.style.theme import StateColours
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
@@ -323,7 +323,7 @@ class Header(QFrame):
             button.setVisible(is_offered and not (self._view.is_past_incident or self._view.is_whole_recording))
 
     @property
-    def _band(self) -> Band:
+    def _band(self) -> StateColours:
         return self._view.theme.band(self._level)
 
     def resizeEvent(self, event: QResizeEvent) -> None:

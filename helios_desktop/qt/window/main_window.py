@@ -239,7 +239,7 @@ class MainWindow(QMainWindow):
 
     def _follow_navigator(self) -> None:
         page: QWidget = self.start_page if self.view.is_covered else self.panels
-        if isinstance(self.view.navigator.shown, shown.AllClusters):
+        if isinstance(self.view.navigator.shown, shown.OnAllClusters):
             page = self.all_clusters
         self.pages.setCurrentWidget(page)
         self.panels.header.setVisible(page is self.panels)

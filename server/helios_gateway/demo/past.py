@@ -27,7 +27,7 @@ _SETTLED_S: Final = 10
 
 
 class SimulatedPast:
-    """Implements `Past`: simulates the minutes before the demo opens, with a crashed leader and a slow node.
+    """The `EarlierObservations` of the minutes before the demo opens, with a crashed leader and a slow node.
 
     Args:
         simulation: A new simulation without random faults.

@@ -20,7 +20,7 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings import state_at
-from helios_desktop.core.recordings.state_at import state_then
+from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_desktop.etcd.rules import procedures
@@ -173,7 +173,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     title = re.compile("n3 had a slow disk.* n1 was stopped")
     assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
-        (first,) = state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents
+        (first,) = state_at_time(reader, run.truth.zero_ns + 30 * NS).open_incidents
     page = report(path, about=first.key)
     assert title.match(page.one("h1").text)
     assert headings(page) == [*SECTIONS, "Also in this range", *APPENDIX]

@@ -20,7 +20,7 @@ from helios_desktop.core.export.report_graphs import (
     y_on,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange
-from helios_desktop.core.model.formatting import Clock
+from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.timestamps import NS
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES
@@ -72,14 +72,14 @@ def test_names_of_lines_do_not_cover_each_other() -> None:
 
 def test_ticks_are_at_round_times() -> None:
     since_ns = 1_800_000_000 * NS + 90 * NS
-    ticks = axis_ticks((since_ns, since_ns + 960 * NS), Clock(UTC, since_ns, since_ns + 960 * NS))
+    ticks = axis_ticks((since_ns, since_ns + 960 * NS), TimeFormatter(UTC, since_ns, since_ns + 960 * NS))
     assert [tick.text for tick in ticks] == ["08:02", "08:04", "08:06", "08:08", "08:10", "08:12", "08:14", "08:16"]
 
 
 def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
     bars: list[Bar] = []
     for kind, since_s, until_s in (("candidate", 0, 10), ("candidate", 10, 20), ("leader", 20, 20.001)):
-        add_bar(bars, kind, (int(since_s * NS), int(until_s * NS)), SPAN, Clock(UTC, *SPAN), kind)
+        add_bar(bars, kind, (int(since_s * NS), int(until_s * NS)), SPAN, TimeFormatter(UTC, *SPAN), kind)
     assert [(bar.kind, bar.x, bar.width, bar.text) for bar in bars] == [
         ("candidate", 0, 3.33, "candidate"),
         ("leader", 3.33, 0.15, "leader"),
@@ -89,7 +89,14 @@ def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
 def test_bar_does_not_claim_the_time_of_an_earlier_term() -> None:
     bars: list[Bar] = []
     for term, since_s in (5, 0), (6, 100):
-        add_bar(bars, "leader", (since_s * NS, (since_s + 100) * NS), SPAN, Clock(UTC, *SPAN), f"leader, term {term}")
+        add_bar(
+            bars,
+            "leader",
+            (since_s * NS, (since_s + 100) * NS),
+            SPAN,
+            TimeFormatter(UTC, *SPAN),
+            f"leader, term {term}",
+        )
     assert [(bar.text, bar.since_ns) for bar in bars] == [("leader, term 5", 0), ("leader, term 6", 100 * NS)]
 
 

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, read_summary
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, summarize_range
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
@@ -42,7 +42,7 @@ def summary_of(*incidents: Incident) -> RangeSummary:
         end, open_incidents=tuple(item for item in {i.key: i for i in incidents}.values() if not item.until_ns)
     )
     events = [Event("incident", item.since_ns, "", "", "", item, tick(item.since_ns)) for item in incidents]
-    return read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
+    return summarize_range([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
 
 
 def test_longest_outage_is_the_title() -> None:
@@ -87,9 +87,9 @@ def test_lost_data(node: str, title: str) -> None:
 def test_without_any_leader_nothing_is_claimed() -> None:
     observers = {"a": ObserverState("a", capabilities=Capabilities(server="member"))}
     state = ClusterState(now_ns=ns(END_S), observers=observers, members={"node1": ListedMember("node1")})
-    found = read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
+    found = summarize_range([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
     assert headline(found) == ("Unknown", "No member reported a leader in this range.")
-    assert headline(read_summary([], ()))[0] == "No data"
+    assert headline(summarize_range([], ()))[0] == "No data"
 
 
 def test_lost_data_is_the_title_even_if_another_fault_lasts() -> None:

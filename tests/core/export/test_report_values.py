@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.model.formatting import Clock
+from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from tests.support.examples import IS_FUZZING
@@ -55,13 +55,13 @@ def test_memory_use_does_not_grow_with_the_recording(tmp_path: Path) -> None:
 
 def test_times_have_a_date_if_the_range_has_several_days() -> None:
     start_ns = 1_800_000_000 * NS  # 2027-01-15T08:00:00Z
-    assert Clock(UTC, start_ns, start_ns + NS).time(start_ns) == "08:00:00.000"
-    assert Clock(UTC, start_ns, start_ns + 86_400 * NS).time(start_ns + 5_000_000) == "01-15 08:00:00.005"
-    assert Clock(UTC, start_ns, start_ns + 400 * 86_400 * NS).time(start_ns) == "2027-01-15 08:00:00.000"
+    assert TimeFormatter(UTC, start_ns, start_ns + NS).time(start_ns) == "08:00:00.000"
+    assert TimeFormatter(UTC, start_ns, start_ns + 86_400 * NS).time(start_ns + 5_000_000) == "01-15 08:00:00.005"
+    assert TimeFormatter(UTC, start_ns, start_ns + 400 * 86_400 * NS).time(start_ns) == "2027-01-15 08:00:00.000"
 
 
 def test_range_over_the_end_of_summer_time_has_both_offsets() -> None:
-    clock = Clock(ZoneInfo("Europe/Berlin"), 1_792_880_000 * NS, 1_792_900_000 * NS)
+    clock = TimeFormatter(ZoneInfo("Europe/Berlin"), 1_792_880_000 * NS, 1_792_900_000 * NS)
     assert clock.zone_name == "Europe/Berlin (UTC+02:00, later UTC+01:00)"
     assert [clock.full(at * NS)[11:] for at in (1_792_889_999, 1_792_890_000)] == [
         "02:59:59.000 UTC+02:00",

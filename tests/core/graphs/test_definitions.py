@@ -26,4 +26,4 @@ def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
 def test_graph_of_a_rule_is_offered_only_if_it_has_a_series(name: str) -> None:
     (graph,) = measured_graphs([SeriesKey("measured", name, "value", "10.0.0.1:2379")])
     declared = GRAPHS[name]
-    assert (graph.key, graph.quantity.unit, graph.high) == (name, declared.unit, declared.high)
+    assert (graph.key, graph.quantity.unit, graph.threshold) == (name, declared.unit, declared.threshold)

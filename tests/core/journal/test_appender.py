@@ -17,7 +17,7 @@ import pytest
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY, JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlreadyRecordingError, LowDiskSpaceError
-from helios_desktop.core.journal.manifest import BETWEEN_RUNS, find_manifest
+from helios_desktop.core.journal.manifest import BETWEEN_RUNS, compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
@@ -207,7 +207,7 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path, no_idle_
             await live.recorded()
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
-        gaps = find_manifest(reader).gaps
+        gaps = compute_manifest(reader).gaps
     assert gap == RecordingGap(last_ns, START_NS + 60 * NS, "the program ended before everything was written", 0)
     assert [(span.reason, span.since_ns) for span in gaps] == [
         (gap.reason, last_ns),

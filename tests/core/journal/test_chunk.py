@@ -12,7 +12,7 @@ from helios_desktop.core.journal import chunk as chunks
 from helios_desktop.core.journal.chunk import MAX_CHARACTERS
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import DamagedError
-from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, event_row
+from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, event_columns
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, latest_events
 from helios_desktop.core.journal.writer import Item, Writer
@@ -112,7 +112,7 @@ def test_completed_event_replaces_its_row_and_its_words(tmp_path: Path, stream: 
 def test_long_message_is_not_copied_whole_into_inferred_events(stream: ObservationStream) -> None:
     long = stream.frame(10 * MAX_COPIED_CHARACTERS).observation
     event = replace(stream.derived().events[0], observation=long, evidence=(replace(long), long))
-    assert sum(len(str(value)) for value in event_row(1, 1, event)) < 3 * MAX_COPIED_CHARACTERS
+    assert sum(len(str(value)) for value in event_columns(1, 1, event)) < 3 * MAX_COPIED_CHARACTERS
 
 
 def test_line_that_is_longer_than_any_message_is_refused_before_it_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:

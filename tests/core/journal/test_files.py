@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.chunk import MIN_LINE_BYTES
-from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.database import create_recording, open_journal
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.files import RecordingError, check_recording, new_recording, open_reader, reading
 from helios_desktop.core.journal.schema import VERSION
@@ -32,7 +32,7 @@ def write_run(connection: sqlite3.Connection, frames: int) -> None:
 
 def write(path: Path) -> None:
     """Write a recording of a few rows."""
-    with closing(open_recording(path)) as connection:
+    with closing(create_recording(path)) as connection:
         write_run(connection, 50)
 
 
@@ -58,7 +58,7 @@ def without_its_end(path: Path) -> None:
 
 
 def without_tables(path: Path) -> None:
-    with closing(open_recording(path)) as connection:
+    with closing(create_recording(path)) as connection:
         connection.execute("DROP TABLE meta")
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.journal import appender
 from helios_desktop.core.journal.appender import add_note, remove_note
-from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.database import create_recording, open_journal
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, tidy_text
 from helios_desktop.core.journal.writer import Writer
@@ -22,7 +22,7 @@ from tests.support.files import notes_in
 @pytest.fixture
 def recording(tmp_path: Path) -> Path:
     path = tmp_path / "some.helios"
-    open_recording(path).close()
+    create_recording(path).close()
     return path
 
 

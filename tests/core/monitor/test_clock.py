@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.journal.manifest import find_manifest
+from helios_desktop.core.journal.manifest import compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import Event, LeaderChange, MonitorSuspended
@@ -155,7 +155,7 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
         assert [row.type for row in rows if row.is_derived] == ["leader_change", "clock_changed"]
         assert [row.id for row in rows] == sorted(row.id for row in rows)
         assert reader.span_ns() == (min(START_NS, START_NS + 11 * NS + by_ns), START_NS + 20 * NS + by_ns)
-        assert find_manifest(reader).gaps == ()
+        assert compute_manifest(reader).gaps == ()
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)

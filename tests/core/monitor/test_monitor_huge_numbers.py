@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health.replication import find_links
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import assess
-from helios_desktop.core.journal.events import event_row
+from helios_desktop.core.journal.events import event_columns
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS
@@ -50,7 +50,7 @@ def test_any_number_in_a_frame_is_accepted(number: int, captures: Path) -> None:
                 seen = picture.apply(Observation("gateway", 1, at_s * NS, Kind.FRAME, text))
                 for event in seen.events:
                     assert summary(event)
-                    event_row(1, 1, event)
+                    event_columns(1, 1, event)
                 find_links(picture.state)
             picture.apply(tick(9 * NS))
             assess(picture.state, 9 * NS)

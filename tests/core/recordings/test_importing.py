@@ -14,7 +14,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.importing import import_logs
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.recordings.saving import Creator, rebuild, save
-from helios_desktop.core.recordings.state_at import state_then
+from helios_desktop.core.recordings.state_at import state_at_time
 from tests.support.etcd.real_logs import REAL, real_lines
 
 
@@ -34,7 +34,7 @@ def at(clock: str, path: Path) -> int:
 
 def leader_at(clock: str, path: Path) -> tuple[str | None, int | None]:
     with opened(path) as reader:
-        health = state_then(reader, at(clock, path)).health
+        health = state_at_time(reader, at(clock, path)).health
     return health.leader, health.term
 
 

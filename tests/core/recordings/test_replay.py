@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
@@ -42,7 +42,7 @@ async def test_replay_starts_at_the_given_time(tmp_path: Path, fake: FakeCluster
 
 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
-    open_recording(tmp_path / "a.helios").close()
+    create_recording(tmp_path / "a.helios").close()
     with pytest.raises(EmptyError):
         await open_replay(tmp_path / "a.helios", fake.monitor.config)
 

@@ -15,16 +15,16 @@ from hypothesis import strategies as st
 from helios_desktop.core.journal import files
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.copying import Within
-from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.database import create_recording, open_journal
 from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader
-from helios_desktop.core.journal.manifest import MissingSpan, find_manifest, read_manifest
+from helios_desktop.core.journal.manifest import MissingSpan, compute_manifest, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.recordings.saving import concatenate, save
-from helios_desktop.core.recordings.state_at import position_at, state_then
+from helios_desktop.core.recordings.state_at import position_at, state_at_time
 from tests.core.journal.life import (
     ABOUT,
     BEGIN_NS,
@@ -213,7 +213,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     assert list(kept_in(target).events) == list(left.events)
     with JournalReader(path) as source, JournalReader(target) as reader:
         assert [seq for seq, _ in reader.observations()] == [seq for seq, _ in source.observations()]
-        assert [gap.reason for gap in find_manifest(source).gaps] == ["let go", "let go"]
+        assert [gap.reason for gap in compute_manifest(source).gaps] == ["let go", "let go"]
         seqs = [seq for seq, _observation in source.observations()]
         for seq in (*seqs[:3], *seqs[3::29], *seqs[-3:]):
             assert state_after(target, seq) == state_after(path, seq)
@@ -268,11 +268,11 @@ def test_full_disk_is_reported_and_leaves_no_file(
     journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def open_on_a_small_disk(path: Path) -> sqlite3.Connection:
-        connection = open_recording(path)
+        connection = create_recording(path)
         connection.execute("PRAGMA max_page_count = 40")
         return connection
 
-    monkeypatch.setattr(files, "open_recording", open_on_a_small_disk)
+    monkeypatch.setattr(files, "create_recording", open_on_a_small_disk)
     with pytest.raises(RecordingError) as raised:
         save(journal, tmp_path / "all.helios", CREATOR)
     sentence = "disk full. Choose another folder, or free some disk space, and try again."
@@ -311,7 +311,7 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
     for number, part in enumerate(parts):
         at_ns = BEGIN_NS + (number * 30 + 15) * NS
         with JournalReader(joined) as whole, JournalReader(part) as source:
-            assert state_then(whole, at_ns) == state_then(source, at_ns)
+            assert state_at_time(whole, at_ns) == state_at_time(source, at_ns)
 
 
 @pytest.mark.slow

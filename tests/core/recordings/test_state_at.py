@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import RunInfo
@@ -19,7 +19,7 @@ from helios_desktop.core.recordings.state_at import (
     read_related_events,
     restore_checkpoint,
     state_at,
-    state_then,
+    state_at_time,
 )
 from tests.core.journal.life import without_pending
 from tests.support.fakes import NS, START_S
@@ -104,7 +104,7 @@ async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -
 
 
 async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
-    open_recording(tmp_path / "a.helios").close()
+    create_recording(tmp_path / "a.helios").close()
     with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
         position_at(reader, 0)
 
@@ -124,14 +124,14 @@ async def test_event_that_is_not_stored_has_unknown_related_events(path: Path) -
 
 async def test_state_at_a_time_contains_its_own_time(path: Path) -> None:
     with JournalReader(path) as reader:
-        assert state_then(reader, 0).now_ns == START_S * NS
-        assert state_then(reader, (START_S + 10) * NS + 1).now_ns == (START_S + 10) * NS
+        assert state_at_time(reader, 0).now_ns == START_S * NS
+        assert state_at_time(reader, (START_S + 10) * NS + 1).now_ns == (START_S + 10) * NS
         # Nothing was recorded between the runs, so this is the last state of the first run.
-        assert state_then(reader, (START_S + 60) * NS).now_ns == (START_S + 30) * NS
-        assert state_then(reader, 2**62).health.leader == "node2"
+        assert state_at_time(reader, (START_S + 60) * NS).now_ns == (START_S + 30) * NS
+        assert state_at_time(reader, 2**62).health.leader == "node2"
 
 
 async def test_empty_recording_has_no_state(tmp_path: Path) -> None:
-    open_recording(tmp_path / "a.helios").close()
+    create_recording(tmp_path / "a.helios").close()
     with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
-        state_then(reader, 0)
+        state_at_time(reader, 0)

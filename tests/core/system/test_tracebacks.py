@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.system.tracebacks import error_text
+from helios_desktop.core.system.tracebacks import traceback_text
 
 SECRET = "hunter2"
 
@@ -26,7 +26,7 @@ def deep(password: str) -> None:
 
 
 def test_traceback_has_error_types_and_lines_but_no_data() -> None:
-    text = error_text(raised(lambda: deep(SECRET)))
+    text = traceback_text(raised(lambda: deep(SECRET)))
     assert SECRET not in text
     assert "prod" not in text
     assert text.startswith("KeyError\n")
@@ -36,19 +36,19 @@ def test_traceback_has_error_types_and_lines_but_no_data() -> None:
 
 
 def test_name_of_a_missing_attribute_is_included() -> None:
-    assert error_text(raised(lambda: Path().nowhere)).startswith("AttributeError nowhere\n")  # type: ignore[attr-defined]
+    assert traceback_text(raised(lambda: Path().nowhere)).startswith("AttributeError nowhere\n")  # type: ignore[attr-defined]
 
 
 def test_exception_group_lists_its_members() -> None:
     group = ExceptionGroup(SECRET, [ValueError(SECRET), TypeError(SECRET)])
-    assert error_text(group) == "ExceptionGroup\none of them: ValueError\none of them: TypeError\n"
+    assert traceback_text(group) == "ExceptionGroup\none of them: ValueError\none of them: TypeError\n"
 
 
 def test_long_traceback_is_shortened_in_the_middle() -> None:
     def again() -> None:
         again()
 
-    lines = error_text(raised(again)).splitlines()
+    lines = traceback_text(raised(again)).splitlines()
     assert lines[0] == "RecursionError"
     assert any(" more …" in line for line in lines)
     assert len(lines) < 60

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.projection import blank_projection
-from helios_desktop.core.journal.events import event_row as stored_row
+from helios_desktop.core.journal.events import event_columns as stored_row
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.change_text import types_worded_with

@@ -125,8 +125,8 @@ async def export(window: MainWindow, file_format: Format, path: Path) -> str:
     click(dialog.scopes[-1])
     click(dialog.formats.buttons[file_format])
     dialog.path.setText(str(path))
-    await until(dialog.write.isEnabled)
-    click(dialog.write)
+    await until(dialog.save_button.isEnabled)
+    click(dialog.save_button)
     await until(lambda: not window.findChildren(ExportDialog))
     return path.read_text("utf-8-sig")  # noqa: ASYNC240 - a small file
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.qt.commands.palette_entries import Titles, fold
+from helios_desktop.qt.commands.palette_entries import Titles, normalize
 
 TITLES = [
     "Try the demo cluster",
@@ -80,13 +80,13 @@ def test_a_whole_title_finds_itself_first(known: list[str], data: st.DataObject)
     typed = data.draw(st.sampled_from(known))
     recent = data.draw(st.dictionaries(st.integers(0, len(known) - 1), st.integers(0, 9)))
     first = Titles([(title, "View") for title in known]).find(typed, recent)[0]
-    assert fold(known[first.title_index]) == fold(typed)
+    assert normalize(known[first.title_index]) == normalize(typed)
 
 
 @given(titles, st.text("abcdenotßé1", min_size=1, max_size=3))
 def test_the_marked_letters_are_the_typed_ones(known: list[str], word: str) -> None:
     for index, letters in Titles([(title, "") for title in known]).find(word):
-        assert "".join(fold(known[index])[at] for at in sorted(letters)) == fold(word)
+        assert "".join(normalize(known[index])[at] for at in sorted(letters)) == normalize(word)
 
 
 def test_title_ranks_before_keywords_and_these_before_inner_letters() -> None:

@@ -95,8 +95,8 @@ async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view:
 def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, fake: FakeCluster) -> None:
     fake.phase("node1", Phase.LIVE)
     show(view, fake.monitor)
-    assert "Waiting for the first status" in graph(panel).absence
-    assert graph(panel, "commit_rate").absence == "No data"
+    assert "Waiting for the first status" in graph(panel).placeholder
+    assert graph(panel, "commit_rate").placeholder == "No data"
 
 
 def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
@@ -426,8 +426,8 @@ async def test_live_graphs_have_all_samples_of_yesterday(
     run(today, 10)
     await written(today)
     show(panel.view, today.monitor)
-    absences: set[str] = set()
-    panel.updated.connect(lambda: absences.add(panel.graphs[0].absence))
+    placeholders: set[str] = set()
+    panel.updated.connect(lambda: placeholders.add(panel.graphs[0].placeholder))
     await until(lambda: panel.known_s[0] < START_S + 60)
     for until_s, count_of_samples in (START_S + 60, 41), (today.now_s, 51):
         panel.range.select(START_S, until_s)
@@ -440,7 +440,7 @@ async def test_live_graphs_have_all_samples_of_yesterday(
         assert (len(values), values.max()) == (count_of_samples, 900)
         panel.point((START_S + 21) * NS)
         assert max(graph(panel).current.values()) == 900
-    assert absences == {"Loading…", ""}
+    assert placeholders == {"Loading…", ""}
     panel.close_files()
     await today.monitor.close_recording()
 
@@ -487,7 +487,8 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in drawn(panel).selection.titles
     assert not any(
-        "gateway" in graph.definition.explanation + graph.absence for graph in drawn(panel).selection.graphs.values()
+        "gateway" in graph.definition.explanation + graph.placeholder
+        for graph in drawn(panel).selection.graphs.values()
     )
 
 

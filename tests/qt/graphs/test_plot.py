@@ -147,7 +147,7 @@ def test_spread_marks_are_apart_and_within_their_room(wanted: list[float]) -> No
 def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
     plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
     graph = plot._placed.graph
-    graph.definition = replace(graph.definition, high=10**1.5)
+    graph.definition = replace(graph.definition, threshold=10**1.5)
     plot.draw(plot._placed)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
     x, y = plot._items["curve"][-1].getData()

@@ -54,7 +54,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     assert dialog.path.text().endswith(".helios")
     target = tmp_path / "saved.helios"
     dialog.path.setText(str(target))
-    click(dialog.write)
+    click(dialog.save_button)
     assert dialog.is_writing
     await until(lambda: window.panels.banner.text.startswith("Saved "))
     assert not window.panels.banner.open_file.isVisible()
@@ -132,7 +132,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     monkeypatch.setattr("helios_desktop.qt.playback.saving_dialogs.save", slow_save)
     dialog = start_writing(window, "recording.save", tmp_path / "x.helios")
     await asyncio.sleep(0)
-    assert not dialog.write.isEnabled()
+    assert not dialog.save_button.isEnabled()
     assert dialog.progress.isVisible()
     QTest.keyClick(dialog, Qt.Key.Key_Escape)
     assert dialog.isVisible()

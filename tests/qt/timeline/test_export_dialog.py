@@ -72,7 +72,7 @@ def dialog_of(
 
 async def save(dialog: ExportDialog, path: Path) -> None:
     user.fill(dialog.path, str(path))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
 
 
@@ -149,9 +149,9 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     user.click(dialog.formats.buttons[Format.EVENTS])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
-    await until(dialog.write.isEnabled)
+    await until(dialog.save_button.isEnabled)
     written = QSignalSpy(dialog.written)
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert lines[0]["type"] == "meta"
@@ -165,7 +165,7 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     dialog = dialog_of(qtbot, monitor)
     user.click(dialog.scopes[1])
     dialog.path.setText(str(tmp_path / "out.csv"))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 6
 
@@ -176,7 +176,7 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
     await until(lambda: dialog.counts[0].text() == "2 rows")
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
@@ -194,7 +194,7 @@ async def test_raw_messages_are_those_of_the_chosen_rows(
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     written = QSignalSpy(dialog.written)
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert written.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
 
@@ -205,13 +205,13 @@ async def test_missing_folder_is_reported_inline_and_can_be_retried(
     dialog = dialog_of(qtbot, monitor)
     path = tmp_path / "absent" / "out.jsonl"
     dialog.path.setText(str(path))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert str(path.parent) in dialog.message.text()
     assert dialog.message.property("kind") == "problem"
-    assert dialog.write.isEnabled()
+    assert dialog.save_button.isEnabled()
     dialog.path.setText(str(tmp_path / "out.jsonl"))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert (tmp_path / "out.jsonl").is_file()
 
@@ -222,11 +222,11 @@ async def test_unwritable_file_is_reported_inline_and_can_be_retried(
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
     dialog.path.setText(typed)
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert typed in dialog.message.text()
     dialog.path.setText(str(tmp_path / "out.jsonl"))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     await settled()
     assert (tmp_path / "out.jsonl").is_file()
 
@@ -238,7 +238,7 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     path.write_text("old")
     dialog = dialog_of(qtbot, monitor)
     dialog.path.setText(str(path))
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     user.answer(dialog, "Replace")
     await asyncio.sleep(0)
     user.click(dialog.cancel)
@@ -258,7 +258,7 @@ async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: M
     dialog = dialog_of(qtbot, monitor, Query())
     dialog.path.setText(str(tmp_path / "out.jsonl"))
     values = QSignalSpy(dialog.progress.valueChanged)
-    user.click(dialog.write)
+    user.click(dialog.save_button)
     turns = 0
     while dialog.is_writing:
         turns += 1
@@ -270,7 +270,7 @@ async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: M
 async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
-    assert not dialog.write.isEnabled()
+    assert not dialog.save_button.isEnabled()
     await settled()
 
 

@@ -22,7 +22,7 @@ _MAX_OVERLAPPING: Final = 100
 """Our choice, with a wide margin: an alarm can refuse writes for the time of many elections."""
 
 
-def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
+def assess_from_logs(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
     """Judge a cluster that is known from logs, in place of `find_leadership`, `assess_members` and `judge_writes`.
 
     Returns:

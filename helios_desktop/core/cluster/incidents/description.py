@@ -11,7 +11,14 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents import advice
-from helios_desktop.core.cluster.incidents.title import TOGETHER_NS, Part, duration_of, events_of, parts_of, phrase
+from helios_desktop.core.cluster.incidents.title import (
+    TOGETHER_NS,
+    Part,
+    duration_of,
+    parts_of,
+    phrase,
+    simultaneous_faults,
+)
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
@@ -347,7 +354,7 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
 def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...]:
     since_ns, outage = incident.since_ns, incident.outage
     seen = "" if incident.is_logged else "(approximate time)"  # a live monitor sees a change only with the next report
-    events = [event for part in parts for event in events_of(part)]
+    events = [event for part in parts for event in simultaneous_faults(part)]
     if len(events) == 1:
         marks = list(_fault_marks(incident, events[0], seen))
     else:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.proved import outage_key
 from helios_desktop.core.cluster.incidents.faults import find_faults
 from helios_desktop.core.cluster.incidents.impact import with_clues, with_leader, with_writes
-from helios_desktop.core.cluster.incidents.spans import Tick
+from helios_desktop.core.cluster.incidents.spans import TickFindings
 from helios_desktop.core.cluster.incidents.title import title_of
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.rules.catalog import RULES
@@ -49,7 +49,7 @@ def update_incidents(
     """
     if not (findings or state.open_incidents or state.recent_findings):
         return state, []
-    tick = Tick(facts, findings)
+    tick = TickFindings(facts, findings)
     incidents = [_continued(incident, tick) for incident in state.open_incidents]
     known = {span.key for incident in incidents for span in incident.spans if span.is_open}
     for span in (span for key, span in tick.spans.items() if key not in known):
@@ -84,7 +84,7 @@ def _with_present_outages(incident: Incident, state: ClusterState) -> Incident:
     return replace(incident, outages=tuple(outages))
 
 
-def _after_last_incident(span: Span, incidents: Sequence[Incident], tick: Tick) -> Span:
+def _after_last_incident(span: Span, incidents: Sequence[Incident], tick: TickFindings) -> Span:
     """Return a span that reaches back into a closed incident as beginning with the present trouble."""
     resolved_ns = tick.facts.state.resolved_ns
     if span.since_ns >= resolved_ns or RULES[span.cause].incident_topic != HEALTH:
@@ -97,7 +97,7 @@ def _after_last_incident(span: Span, incidents: Sequence[Incident], tick: Tick) 
     return replace(span, since_ns=since_ns, until_ns=max(since_ns, span.until_ns))
 
 
-def _continued(incident: Incident, tick: Tick) -> Incident:
+def _continued(incident: Incident, tick: TickFindings) -> Incident:
     """Extend or end the spans and outages of an incident, or close it."""
     if not (incident.spans and all(span.cause in RULES for span in incident.spans)):
         return replace(incident, is_closed=True)  # from the checkpoint of another version
@@ -120,7 +120,7 @@ def _find_home(incidents: Sequence[Incident], topic: str, node: str, now_ns: int
     return None
 
 
-def _add_span(incidents: list[Incident], span: Span, tick: Tick) -> None:
+def _add_span(incidents: list[Incident], span: Span, tick: TickFindings) -> None:
     subject, now_ns = RULES[span.cause].incident_topic, tick.now_ns
     home = _find_home(incidents, subject, span.node, now_ns)
     if home is not None and len(incidents[home].spans) < MAX_SPANS:
@@ -142,7 +142,7 @@ def _with_new_outages(incident: Incident, incidents: Iterable[Incident], state: 
     return replace(incident, active_ns=state.now_ns, outages=(*incident.outages, *new)) if new else incident
 
 
-def _interpreted(incident: Incident, tick: Tick, *, is_current: bool) -> Incident:
+def _interpreted(incident: Incident, tick: TickFindings, *, is_current: bool) -> Incident:
     if incident.is_closed:
         return incident
     if incident.active_ns == tick.now_ns:

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.leader import election_time_ns
-from helios_desktop.core.cluster.incidents.spans import Tick
+from helios_desktop.core.cluster.incidents.spans import TickFindings
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, Clue, Incident, Votes
@@ -21,7 +21,7 @@ MAX_MESSAGE_LENGTH: Final = 16_000
 """Each event of an incident has a copy of its messages."""
 
 
-def with_clues(incident: Incident, tick: Tick) -> Incident:
+def with_clues(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with the evidence of this tick."""
     own = {span.key for span in incident.spans if span.is_open}
     found = (
@@ -33,7 +33,7 @@ def with_clues(incident: Incident, tick: Tick) -> Incident:
     return _with_more(incident, (*found, *_kept_running(incident, tick.facts)))
 
 
-def with_writes(incident: Incident, tick: Tick) -> Incident:
+def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with what is known about writes at this tick, if its trouble lasts."""
     if incident.over_ns is not None:
         return incident
@@ -49,7 +49,7 @@ def with_writes(incident: Incident, tick: Tick) -> Incident:
     )
 
 
-def with_leader(incident: Incident, tick: Tick) -> Incident:
+def with_leader(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with the fewest votes so far, and with its elections."""
     facts, evidence = tick.facts, tick.facts.evidence
     left = sum(not facts.members[node].is_lost for node in evidence.voters)

@@ -26,7 +26,7 @@ _REMEMBERED_NS: Final = 600 * NS
 _SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Severity.WARNING}
 
 
-class Tick:
+class TickFindings:
     """What the rules have found at one tick.
 
     Args:

@@ -85,7 +85,7 @@ def _by_time(faults: Part) -> Iterator[Part]:
         faults = faults[len(together) :]
 
 
-def events_of(part: Part) -> Iterator[Part]:
+def simultaneous_faults(part: Part) -> Iterator[Part]:
     """Split faults with one cause, oldest first, into groups that both began and ended together."""
     for begun in _by_time(part):
         ends_ns = [fault.until_ns or 0 for fault in begun]

@@ -42,7 +42,7 @@ class Scope(Enum):
     CONDITION = auto()  # it is independent of the causes. Unless it `disturbs`, it has an incident of its own
 
 
-class Query(StrEnum):
+class ToolQuery(StrEnum):
     """For `Step.command`: what the cluster's own tool is asked. Its `Adviser` knows the command, if there is one."""
 
     MEMBER_LIST = "{member_list}"
@@ -97,7 +97,7 @@ class Graph:
         unit: The unit of the values; "" for a plain number.
         explanation: What the graph shows, for the user.
         value: Returns the sample from a member's report; None if the report has no such value.
-        high: The threshold above which a value is drawn as a warning.
+        threshold: A value above it is drawn as a warning.
         is_low_bad: The extreme in an incident is the lowest value, not the peak.
         is_estimate: The values come from the buckets of a histogram, so that a peak can be twice the true one.
     """
@@ -107,7 +107,7 @@ class Graph:
     unit: Literal["ms", "/s", "%", "B", "B/s", ""]
     explanation: str
     value: Callable[[MemberReport], float | None]
-    high: float = math.inf
+    threshold: float = math.inf
     is_low_bad: bool = False
     is_estimate: bool = False
 

@@ -11,7 +11,7 @@ from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.responses import Member
 
 
-class Stream(Protocol):
+class PortConnection(Protocol):
     """An open connection to one port of a member. It is closed through the transport that its protocol was given."""
 
     @property
@@ -44,13 +44,13 @@ class Route(Protocol):
     def skip_backoff(self) -> None:
         """Let the next `prepare` skip its backoff, but not try again what was refused or cancelled."""
 
-    async def open_api(self, protocol: asyncio.Protocol) -> Stream:
+    async def open_api(self, protocol: asyncio.Protocol) -> PortConnection:
         """Connect `protocol` to the client port, for HTTP/2."""
 
     def metrics_ports(self) -> Sequence[Address]:
         """Return where the member may serve its metrics, the most likely first."""
 
-    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> Stream:
+    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> PortConnection:
         """Connect `protocol` to one of `metrics_ports`, for HTTP/1.1."""
 
     async def measure_connect(self, timeout_s: float) -> float | None:

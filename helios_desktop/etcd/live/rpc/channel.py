@@ -13,7 +13,7 @@ from h2.config import H2Configuration
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.etcd.live.routes.route import Route, Stream
+from helios_desktop.etcd.live.routes.route import PortConnection, Route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.web_server import find_http_1_proxy
 
@@ -122,7 +122,7 @@ class GrpcChannel(Channel):
     """A gRPC connection that is opened once, and is not opened again after it was lost. `close` it in any case."""
 
     _route: Route
-    _stream: Stream
+    _stream: PortConnection
 
     def __init__(self, authority: str, *, is_encrypted: bool) -> None:
         """Prepare a connection. `authority` is the `host:port` by which a proxy can route the calls."""

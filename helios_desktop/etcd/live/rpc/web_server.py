@@ -16,7 +16,7 @@ _HTML: Final = re.compile(r"content-type: *'?text/html", re.IGNORECASE)
 _HTTP_2_STATUS: Final = re.compile(r"Received :status = '([0-9]{3})'")
 
 
-class _Request(Receiver):
+class _HttpRequest(Receiver):
     transport: asyncio.Transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -28,7 +28,7 @@ async def find_http_1_proxy(route: Route, authority: str) -> Failure | None:
 
     A server without HTTP/2 only rejects a call as malformed. What it wants shows in its response to HTTP/1.1.
     """
-    request = _Request()
+    request = _HttpRequest()
     with suppress(CallError, TimeoutError):
         async with asyncio.timeout(_TIMEOUT_S):
             await route.open_api(request)

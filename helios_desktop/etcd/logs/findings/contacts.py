@@ -26,7 +26,7 @@ from helios_desktop.etcd.logs.timeline.leaders import (
     error_of,
     in_series,
 )
-from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
+from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, MemberTimeline, Run, Stay
 
 _HUNG_NS: Final = 4 * NS
 STARTING_CAMPAIGNS: Final = 4
@@ -85,7 +85,7 @@ def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[Log
     return faults
 
 
-def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault]:
+def _late_leaders(past: ClusterPast, timeline: MemberTimeline) -> Iterator[LoggedFault]:
     """Yield the pauses that a leader measured itself. It blames its disk, but a slow sync has its own line."""
     log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
     for entry in log.entries:
@@ -137,7 +137,7 @@ class _Gap:
     until_ns: int
 
 
-def _gaps(timeline: Timeline) -> Iterator[_Gap]:
+def _gaps(timeline: MemberTimeline) -> Iterator[_Gap]:
     stays: dict[Run, list[Stay]] = defaultdict(list)
     for stay in timeline.stays:
         stays[stay.run].append(stay)
@@ -149,7 +149,7 @@ def _gaps(timeline: Timeline) -> Iterator[_Gap]:
                 yield _Gap(run, before, after, since_ns, until_ns)
 
 
-def _is_in_outage(past: ClusterPast, timeline: Timeline, gap: _Gap, outages: list[LoggedOutage]) -> bool:
+def _is_in_outage(past: ClusterPast, timeline: MemberTimeline, gap: _Gap, outages: list[LoggedOutage]) -> bool:
     """Return whether no member had a leader during the gap. One that is frozen still seems to have it."""
     index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns[0])
     due_ns = gap.until_ns - past.timers(timeline.log.member_id).shortest_ns
@@ -201,7 +201,7 @@ def _misses_majority(past: ClusterPast, member: str, gap: _Gap) -> bool:
     return len(silent) >= past.blocking(member, gap.since_ns)
 
 
-def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
+def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFault | None:
     member, name = timeline.log.member_id, timeline.log.name
     timers, campaigns = past.timers(member), timeline.campaigns(gap.since_ns, gap.until_ns)
     left = gap.before.left if gap.before and has_timed_out(gap.before) else None
@@ -314,7 +314,7 @@ def _unanswered(
     return replace(fault, is_begin_seen=False)
 
 
-def _has_leader(timeline: Timeline, at_ns: int) -> bool:
+def _has_leader(timeline: MemberTimeline, at_ns: int) -> bool:
     """Return whether the member did not campaign around that time, although its log would show that."""
     stay = timeline.stay_at(at_ns)
     since_ns = max(at_ns - PROBE_NS, stay.since_ns + 1 if stay else 0)

@@ -11,7 +11,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
 from helios_desktop.etcd.logs.history import LoggedOutage
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
-from helios_desktop.etcd.logs.timeline.identities import Span, merge_spans
+from helios_desktop.etcd.logs.timeline.identities import SpanNs, merge_spans
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 
@@ -164,7 +164,7 @@ def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -
     return None
 
 
-def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
+def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> SpanNs:
     """Return when a member lost contact, if it gave up its leader with the line `left`."""
     low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
     log = past.timelines[stay.member].log
@@ -176,14 +176,14 @@ def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
     return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
 
 
-def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> Span:
+def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> SpanNs:
     """Return when a leader paused, if it sent its last heartbeat at that time."""
     heartbeat_ns = past.timers(leader).heartbeat_ns
     margin_ns = heartbeat_ns + past.timelines[leader].log.slack_ns
     return sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns
 
 
-def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[Span]:
+def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[SpanNs]:
     """Yield when the leadership ended according to the log of the leader."""
     own, timers = old.own, past.timers(old.leader)
     if own is None or own.left is None:
@@ -210,7 +210,7 @@ def is_deposed(stay: Stay | None) -> bool:
     return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
 
 
-def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[Span]:
+def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[SpanNs]:
     """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
     stays = {stay.member: stay for stay in old.last_stays}
     losses = []

@@ -12,7 +12,7 @@ from helios_desktop.etcd.logs.findings.contacts import STARTING_CAMPAIGNS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
-from helios_desktop.etcd.logs.timeline.members import NEVER, PROBE_NS, Timeline
+from helios_desktop.etcd.logs.timeline.members import NEVER, PROBE_NS, MemberTimeline
 
 _PAUSE_NS: Final = 60 * NS
 
@@ -25,7 +25,7 @@ def unexplained_faults(past: ClusterPast, faults: Sequence[LoggedFault]) -> list
     return [*found, *_first_change(past), *_removed(past, known)]
 
 
-def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
+def _mismatches(past: ClusterPast, timeline: MemberTimeline, known: FaultTimes) -> Iterator[LoggedFault]:
     """Both sides log the same, so the lines do not show which one is wrong."""
     name = timeline.log.name
     entries = (entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch"))

@@ -18,7 +18,7 @@ from helios_desktop.etcd.logs.findings.elections import (
 )
 from helios_desktop.etcd.logs.findings.stops import Stops
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
-from helios_desktop.etcd.logs.timeline.identities import Span
+from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 
@@ -31,7 +31,7 @@ class _Absence(NamedTuple):
     """
 
     member: str
-    began: Span
+    began: SpanNs
     until_ns: int
     is_back: bool
 

@@ -11,9 +11,9 @@ from typing import Final
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
-from helios_desktop.etcd.logs.timeline.identities import Span
+from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
-from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
+from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, MemberTimeline, Run, Stay
 
 _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused|find local node")
 """A member that shuts down forgets its peers before it stops listening. In the text format, only that shows it."""
@@ -62,7 +62,7 @@ class Downtime:
 
     member: str
     ending: ProcessEnd
-    ended: Span
+    ended: SpanNs
     since_ns: int
     until_ns: int
     evidence: list[LineEntry]
@@ -117,7 +117,7 @@ class Stops:
         index = bisect_right(stops, since_ns, key=lambda stop: stop.until_ns)
         return stops[index] if index < len(stops) and stops[index].since_ns <= until_ns else None
 
-    def _collect(self, timeline: Timeline) -> None:
+    def _collect(self, timeline: MemberTimeline) -> None:
         for pause in timeline.breaks:
             if closing := next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None):
                 self._closings[pause.peer].append((closing, pause.until_ns))
@@ -140,7 +140,7 @@ class Stops:
                 kept.append(stop)
         return kept
 
-    def _by_own_log(self, timeline: Timeline) -> Iterator[Downtime]:
+    def _by_own_log(self, timeline: MemberTimeline) -> Iterator[Downtime]:
         runs, stop = timeline.runs, None
         for run, following in zip(runs, [*runs[1:], None], strict=False):
             restart = following if following is not None and following.is_begin_seen else None
@@ -182,7 +182,7 @@ class Stops:
         stop.is_end_seen = last_ns <= (due_ns if is_watched else down_ns)
         stop.until_ns = max(back_ns if stop.is_end_seen else down_ns, stop.since_ns + 1)
 
-    def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Downtime | None:
+    def _ending(self, timeline: MemberTimeline, run: Run, restart: Run | None) -> Downtime | None:
         member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
         if run.end is not None:
             at_ns = run.end.at_ns
@@ -223,7 +223,7 @@ class Stops:
         last = bisect_right(closings, start_ns, key=lambda closing: closing[0].at_ns)
         return next((entry for entry, until_ns in closings[first:last] if until_ns >= start_ns - margin_ns), None)
 
-    def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
+    def _missed(self, stay: Stay, silent: SpanNs) -> tuple[SpanNs, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         leadership, timers = self._past.leadership_of(stay), self._past.timers(stay.member)
         left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
@@ -243,7 +243,7 @@ class Stops:
             low_ns = silent[0]
         return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
 
-    def _by_peers(self, member: str, timeline: Timeline | None) -> Iterator[Downtime]:
+    def _by_peers(self, member: str, timeline: MemberTimeline | None) -> Iterator[Downtime]:
         """Yield the stops for which the member's own log is missing, or has ended."""
         until_ns = 0
         for entry in self._lasting[member]:

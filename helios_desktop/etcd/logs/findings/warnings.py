@@ -15,7 +15,7 @@ from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import Burst, LogFile
 from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
 from helios_desktop.etcd.logs.parse.tally import merged, similar
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, Span, merge_spans
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, merge_spans
 from helios_desktop.etcd.logs.timeline.members import NEVER
 
 _MARGIN_NS: Final = 10 * NS
@@ -62,7 +62,7 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     ]
 
     @cache
-    def explained(causes: frozenset[str], member: str, peer: str) -> list[Span]:
+    def explained(causes: frozenset[str], member: str, peer: str) -> list[SpanNs]:
         spans = (
             (fault.since_ns - _MARGIN_NS, (fault.until_ns or NEVER) + _MARGIN_NS)
             for fault in (*faults, *leaderless)

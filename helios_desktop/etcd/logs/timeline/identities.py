@@ -13,7 +13,7 @@ from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
 
-Span = tuple[int, int]
+SpanNs = tuple[int, int]
 
 _DISORDER_NS: Final = 3 * NS
 """If the time in a file goes back by more, another log begins there."""
@@ -46,8 +46,8 @@ class MemberLog:
     name: str
     host: str
     entries: list[LineEntry]
-    covered: list[Span]
-    written: list[Span]
+    covered: list[SpanNs]
+    written: list[SpanNs]
     offset_ns: int = 0
     slack_ns: int = 0
 
@@ -102,7 +102,7 @@ class _Part:
     cluster_id: str = ""
     name: str = ""
     entries: list[LineEntry] = field(default_factory=list)
-    written: list[Span] = field(default_factory=list)
+    written: list[SpanNs] = field(default_factory=list)
     is_mixed: bool = False
 
     @property
@@ -112,7 +112,7 @@ class _Part:
         return [f"{kind} {value}" for kind, value in found if value and (kind == "name" or not self.name)]
 
     @property
-    def span(self) -> Span:
+    def span(self) -> SpanNs:
         """The time from the part's first line to its last line."""
         times = [entry.at_ns for entry in self.entries]
         first_ns, last_ns = min(times, default=self.written[0][0]), max(times, default=0)
@@ -196,9 +196,9 @@ def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
         part.written = merge_spans(part.written, NS)
 
 
-def merge_spans(spans: Iterable[Span], gap_ns: int) -> list[Span]:
+def merge_spans(spans: Iterable[SpanNs], gap_ns: int) -> list[SpanNs]:
     """Return the spans in order. Those that are at most `gap_ns` apart become one."""
-    merged: list[Span] = []
+    merged: list[SpanNs] = []
     for first_ns, last_ns in sorted(spans):
         if merged and first_ns - merged[-1][1] <= gap_ns:
             merged[-1] = (merged[-1][0], max(merged[-1][1], last_ns))

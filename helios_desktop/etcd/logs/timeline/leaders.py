@@ -12,8 +12,8 @@ from typing import Final, TypeVar
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, Span, merge_spans
-from helios_desktop.etcd.logs.timeline.members import NEVER, Run, Stay, Timeline, Timers, read_timeline
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, merge_spans
+from helios_desktop.etcd.logs.timeline.members import NEVER, MemberTimeline, Run, Stay, Timers, read_timeline
 
 T = TypeVar("T")
 
@@ -37,7 +37,7 @@ class LoggedLeadership:
     term: int
     leader: str
     stays: list[Stay] = field(default_factory=list)
-    elected: Span | None = None
+    elected: SpanNs | None = None
     following: "LoggedLeadership | None" = None
 
     @property
@@ -162,7 +162,7 @@ class ClusterPast:
         index = bisect_left(stays, run.since_ns, key=lambda stay: stay.since_ns)
         return index < len(stays) and stays[index].ballot is not None and stays[index].term <= before.term
 
-    def _elected(self, leadership: LoggedLeadership) -> Span | None:
+    def _elected(self, leadership: LoggedLeadership) -> SpanNs | None:
         for stay in sorted(leadership.stays, key=lambda stay: stay.first.tag is not Tag.LEADER):
             slack_ns = self.timelines[stay.member].log.slack_ns
             if stay.first.tag is Tag.LEADER:
@@ -183,7 +183,7 @@ class FaultTimes:
     """When members had any of some faults. The name "" stands for any member."""
 
     def __init__(self, faults: Iterable[LoggedFault]) -> None:
-        spans: dict[str, list[Span]] = defaultdict(list)
+        spans: dict[str, list[SpanNs]] = defaultdict(list)
         for fault in faults:
             for name in ("", *fault.members):
                 spans[name].append((fault.since_ns, NEVER if fault.until_ns is None else fault.until_ns))
@@ -196,7 +196,7 @@ class FaultTimes:
         return index > 0 and spans[index - 1][1] >= since_ns
 
 
-def _setbacks(timeline: Timeline) -> Iterator[tuple[str, Run, Run]]:
+def _setbacks(timeline: MemberTimeline) -> Iterator[tuple[str, Run, Run]]:
     """Yield the member and each of its processes that began with a lower term than the one before it had."""
     for before, run in pairwise(run for run in timeline.runs if run.term or run.raft_start):
         # A member can end between logging a term and saving it.
@@ -210,7 +210,7 @@ def _is_above(run: Run, other: Run) -> bool:
     return start.file == line.file and start.number < line.number
 
 
-def _configs(timeline: Timeline) -> list[tuple[int, MemberIds]]:
+def _configs(timeline: MemberTimeline) -> list[tuple[int, MemberIds]]:
     configs = []
     for run in timeline.runs:
         if run.config is not None:

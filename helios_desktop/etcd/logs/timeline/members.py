@@ -114,7 +114,7 @@ class Break:
 
 
 @dataclass(slots=True, eq=False)
-class Timeline:
+class MemberTimeline:
     """One member by its own log. All lists are in the order of time."""
 
     log: MemberLog
@@ -154,9 +154,9 @@ class Timeline:
         return self.stays[index - 1] if index else None
 
 
-def read_timeline(log: MemberLog) -> Timeline:
+def read_timeline(log: MemberLog) -> MemberTimeline:
     """Return the timeline of a member."""
-    timeline = Timeline(log)
+    timeline = MemberTimeline(log)
     for first_ns, last_ns in log.covered:
         processes = _processes(list(log.between(first_ns, last_ns)))
         for entries, following in zip(processes, [*processes[1:], None], strict=False):
@@ -197,7 +197,7 @@ def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
     return processes
 
 
-def _read_process(timeline: Timeline, run: Run, entries: Sequence[LineEntry]) -> None:
+def _read_process(timeline: MemberTimeline, run: Run, entries: Sequence[LineEntry]) -> None:
     for entry in entries:
         if entry.tag is Tag.START:
             fields = entry.line.fields

@@ -101,7 +101,7 @@ RULE = Rule(
             "%",
             "How much of its limit of open files each member uses. Each connection counts as a file.",
             _percent,
-            high=_NEAR_PERCENT,
+            threshold=_NEAR_PERCENT,
         ),
     ),
     can_see=_counts_files,

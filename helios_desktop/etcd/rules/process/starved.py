@@ -74,7 +74,7 @@ RULE = Rule(
             "ms",
             "How much longer each member takes to send its metrics than the network explains.",
             lambda report: report.measurements[-1].delay_ms,
-            high=125.0,
+            threshold=125.0,
         ),
     ),
     can_see=is_measured,

@@ -45,7 +45,7 @@ RULE = Rule(
             "%",
             "How much of its quota the database of each member uses. At the quota, writes are refused.",
             _percent,
-            high=100 * NEARLY_FULL,
+            threshold=100 * NEARLY_FULL,
         ),
     ),
     can_see=is_measured,

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Query, Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
 
 
@@ -31,7 +31,7 @@ RULE = Rule(
     ends="",
     advice=(
         Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
-        Step("Compare the status of all members.", "", Query.STATUS),
+        Step("Compare the status of all members.", "", ToolQuery.STATUS),
         Step("Look for election timeouts in the log of each member from {at} on."),
     ),
     review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Query, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import MemberReport, Role
 
@@ -78,7 +78,7 @@ RULE = Rule(
         Step(
             "Compare the member lists of both leaders.",
             "A new cluster may have been forced, or two clusters share the names of their members.",
-            Query.MEMBER_LIST,
+            ToolQuery.MEMBER_LIST,
         ),
     ),
     review=(

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Query, Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.sentences import members_text, sorted_names
 
@@ -40,7 +40,7 @@ RULE = Rule(
             ON_HOST + "iostat -x 1",
         ),
         Step("Check the network between the members,", "also with large packets."),
-        Step("Compare the status of all members.", "", Query.STATUS),
+        Step("Compare the status of all members.", "", ToolQuery.STATUS),
     ),
     review=(
         Step(

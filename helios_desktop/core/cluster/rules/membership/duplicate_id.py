@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Query, Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.cluster.state import NOT_CONNECTED
 from helios_desktop.core.model.health import Finding
 
@@ -33,8 +33,8 @@ RULE = Rule(
     begins="A second process claimed the id",
     ends="Only one was left",
     advice=(
-        Step("Find out which processes use the id of {node}.", command=Query.MEMBER_LIST),
+        Step("Find out which processes use the id of {node}.", command=ToolQuery.MEMBER_LIST),
         Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),
     ),
-    review=(Step("Check that each member has a unique id.", command=Query.MEMBER_LIST),),
+    review=(Step("Check that each member has a unique id.", command=ToolQuery.MEMBER_LIST),),
 )

@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
-from helios_desktop.core.cluster.rules.rule import Query, Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
@@ -49,9 +49,9 @@ RULE = Rule(
     begins="The lists began to differ",
     ends="They were the same again",
     advice=(
-        Step("Compare the member lists.", command=Query.MEMBER_LIST),
+        Step("Compare the member lists.", command=ToolQuery.MEMBER_LIST),
         Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),
     ),
     variants=VARIANTS,
-    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
+    review=(Step("Check that the member list is the intended one.", command=ToolQuery.MEMBER_LIST),),
 )

@@ -7,7 +7,7 @@ from typing import Final
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
-from helios_desktop.core.cluster.rules.rule import Query, Rule, Step
+from helios_desktop.core.cluster.rules.rule import Rule, Step, ToolQuery
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
@@ -83,10 +83,10 @@ RULE = Rule(
         Step(
             "Start each new member before the next change.",
             "If it is a voting member, it already counts towards the quorum.",
-            Query.MEMBER_LIST,
+            ToolQuery.MEMBER_LIST,
         ),
     ),
     variants=VARIANTS,
-    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
+    review=(Step("Check that the member list is the intended one.", command=ToolQuery.MEMBER_LIST),),
     is_planned=True,
 )

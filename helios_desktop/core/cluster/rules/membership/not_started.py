@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
-from helios_desktop.core.cluster.rules.rule import Procedure, Query, Rule, Step
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.series_limits import PLANNED_NS
 
@@ -33,5 +33,5 @@ RULE = Rule(
         Step("Start the new member.", "If it is a voting member, it already counts towards the quorum."),
         Step("If it was added by mistake, remove it again.", link=Procedure.CHANGE_MEMBERS),
     ),
-    review=(Step("Check that the member list is the intended one.", command=Query.MEMBER_LIST),),
+    review=(Step("Check that the member list is the intended one.", command=ToolQuery.MEMBER_LIST),),
 )

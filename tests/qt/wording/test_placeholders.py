@@ -11,15 +11,15 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.connection_text import connection_summary
+from helios_desktop.qt.wording.placeholders import graph_placeholder
 from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
 from tests.support.fakes import FakeCluster
 from tests.support.fold_driver import START_S
 
 ONE = GATEWAYS["node-1"]
 GRAPHS = {graph.key: graph for graph in standard_graphs()}
-latency_absence, commit_absence = (partial(graph_absence, GRAPHS[key]) for key in (LATENCY, COMMIT_RATE))
+latency_placeholder, commit_placeholder = (partial(graph_placeholder, GRAPHS[key]) for key in (LATENCY, COMMIT_RATE))
 
 
 @pytest.fixture
@@ -90,7 +90,7 @@ def test_each_connection_phase_says_what_it_waits_for() -> None:
     seen = []
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
         fake.phase(ONE, phase)
-        seen.append((words(fake)[1], commit_absence(fake.monitor.state, fake.now_ns)))
+        seen.append((words(fake)[1], commit_placeholder(fake.monitor.state, fake.now_ns)))
     cluster.status("node-1")
     assert seen == [
         ("Authenticating", "No data yet: connecting."),
@@ -122,18 +122,18 @@ def test_empty_graphs_explain_that_raft_is_disabled(silent: FakeCluster) -> None
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
     state, now_ns = silent.monitor.state, silent.now_ns
     why = f"Connected, but Raft is not enabled on {ONE}. Connect to another gateway."
-    assert (latency_absence(state, now_ns), commit_absence(state, now_ns)) == (why, why)
+    assert (latency_placeholder(state, now_ns), commit_placeholder(state, now_ns)) == (why, why)
 
 
 def test_a_gateway_without_a_status_points_at_its_log(silent: FakeCluster) -> None:
-    text = latency_absence(silent.monitor.state, silent.now_ns)
+    text = latency_placeholder(silent.monitor.state, silent.now_ns)
     assert text == f"Connected, but no status received from {ONE}. Check its log."
 
 
 def test_single_follower_explains_that_only_the_leader_measures_latency() -> None:
     fake = FakeCluster(f"http://{ONE}", start_s=START_S)
     replay(fake, "steady_follower_60s_header.jsonl", ONE, 10.0)
-    text = latency_absence(fake.monitor.state, fake.now_ns)
+    text = latency_placeholder(fake.monitor.state, fake.now_ns)
     assert "This is the gateway of node-1, a follower" in text
     assert text.endswith("Add the gateways of the other nodes to this connection.")
     assert words(fake) == (Health.HEALTHY, "Live")
@@ -144,15 +144,15 @@ def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
     cluster.open()
     cluster.status("node-3")
     state = cluster.fake.monitor.state
-    assert latency_absence(state, state.now_ns) == "No latency yet: waiting for node-3's gateway to send it."
+    assert latency_placeholder(state, state.now_ns) == "No latency yet: waiting for node-3's gateway to send it."
 
 
 def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:
     fake = RealCluster("node-1").fake
     fake.phase(ONE, Phase.CONNECTING)
-    assert latency_absence(fake.monitor.state, fake.now_ns) == "No data yet: connecting."
+    assert latency_placeholder(fake.monitor.state, fake.now_ns) == "No data yet: connecting."
     fake.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    assert "not connected" in latency_absence(fake.monitor.state, fake.now_ns)
+    assert "not connected" in latency_placeholder(fake.monitor.state, fake.now_ns)
 
 
 def _text_of(cluster: RealCluster) -> str:

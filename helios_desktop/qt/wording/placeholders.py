@@ -16,7 +16,7 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 
-def graph_absence(graph: GraphDefinition, state: ClusterState, now_ns: int) -> str:
+def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: int) -> str:
     """Return the sentence to show in an empty graph: why it has no data, and what to do.
 
     Args:
@@ -37,7 +37,7 @@ def graph_absence(graph: GraphDefinition, state: ClusterState, now_ns: int) -> s
     if not any(observer.traffic.topics[topic].requested for observer in working):
         return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
     best = min(working, key=lambda observer: connection_rank(observer, now_ns))
-    return (_waiting_text(best, now_ns) if best.report.status is None else "") or graph.absence(state)
+    return (_waiting_text(best, now_ns) if best.report.status is None else "") or graph.placeholder(state)
 
 
 def _waiting_text(observer: ObserverState, now_ns: int) -> str:
