@@ -13,8 +13,6 @@ from tests.qt.graphs.driver import place
 from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
-
 NODES = ("node1", "node2", "node3")
 
 
@@ -132,11 +130,6 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     assert panels.graph_list.isVisible()
 
 
-async def test_lists_have_five_rows_on_a_small_screen(window: MainWindow) -> None:
-    assert window.panels.timeline.rows.height() // 26 >= 5
-    assert window.panels.graph_list.height() == window.panels.timeline.height()
-
-
 async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(window: MainWindow) -> None:
     window.resize(1_366, 740)
     QApplication.processEvents()
@@ -150,10 +143,6 @@ async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt
     window.panels.graph_list.setCurrentIndex(row(window, "sessions"))
     QTest.keyClick(window.panels.graph_list, key)
     assert "sessions" in in_view(window)
-
-
-async def test_term_and_messages_are_not_listed(window: MainWindow) -> None:
-    assert [row.title for row in window.panels.graph_list.rows][-2:] == ["More graphs", "Lag"]
 
 
 async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: FakeCluster) -> None:

@@ -19,7 +19,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.graph import GraphReading, GraphRow, IncidentFocus
+from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus
 from helios_desktop.core.graphs.overview import graph_overview
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import TimeScale
@@ -84,7 +84,6 @@ def test_axis_includes_an_old_peak(
     assert graph(panel).axis.is_log is is_log
 
 
-@pytest.mark.slow
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await no_quorum(tmp_path)
     show(view, fake.monitor)
@@ -121,7 +120,6 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert Topic.LATENCY in live.monitor.topics
 
 
-@pytest.mark.slow
 def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
@@ -341,21 +339,6 @@ async def test_graph_is_copied_as_data_and_as_picture(
 # --- Drawing ----------------------------------------------------------------------------------------------------------
 
 
-def test_lines_are_drawn_after_the_first_paint(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster, qtbot: QtBot
-) -> None:
-    run(live, 50, p99_ms=4.0)
-    show(view, live.monitor)
-
-    def has_line() -> bool:
-        picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
-        area = drawn(panel).drawn[0].area.toRect()
-        # Brighter than the grid, which has the colour of hairlines.
-        return any(picture.pixelColor(x, y).lightness() > 100 for y in range(area.top() + 2, area.bottom() - 2))
-
-    qtbot.waitUntil(has_line)
-
-
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
 async def test_all_states_can_be_drawn(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster, theme: object
@@ -376,10 +359,6 @@ def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
-def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
-    assert graph(panel).reading == GraphReading()
-
-
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: FakeCluster) -> None:
     loader, now_ns = SampleLoader(Tasks(), lambda: None), live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
@@ -391,7 +370,6 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Fa
     assert replayed in loader.request(view_of(live), live.monitor, scale)
 
 
-@pytest.mark.slow
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
     view: ViewContext, recorded: FakeCluster
 ) -> None:
@@ -412,7 +390,6 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await replay.close()
 
 
-@pytest.mark.slow
 async def test_live_graphs_have_all_samples_of_yesterday(
     panel: GraphsPanel, actions: GraphActions, tmp_path: Path
 ) -> None:
@@ -469,7 +446,6 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     await fake.monitor.close_recording()
 
 
-@pytest.mark.slow
 async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -492,7 +468,6 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     )
 
 
-@pytest.mark.slow
 async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:

@@ -38,7 +38,6 @@ def test_leader_has_no_time_if_its_election_was_not_seen(
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Stopped"), (Partition, "Partitioned")])
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeCards, view: ViewContext, fault: type[Stop | Partition], state: str
@@ -115,7 +114,6 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     assert link.isHidden()
 
 
-@pytest.mark.slow
 async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
     made = SimulatedFake()
     await made.run(31)

@@ -119,7 +119,6 @@ async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -
     assert driver.header.chips.buttons[RowKind.STEPS].isVisible()
 
 
-@pytest.mark.slow
 async def test_repeats_join_their_first_row_and_a_click_lists_them(driver: WindowDriver) -> None:
     await driver.errors(["again", "disk full", "again", "again"])
     await driver.chip(RowKind.ERRORS)
@@ -154,7 +153,6 @@ async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> 
     assert "Yesterday" in driver.window.panels.inspector.text.plain_text
 
 
-@pytest.mark.slow
 async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: WindowDriver) -> None:
     monitor, first_ns = past.fake.monitor, past.fake.monitor.now_ns()
     past.fake.now_s += 2 * 3_600
@@ -198,14 +196,12 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
     assert any(row.incident for row in rows)
 
 
-@pytest.mark.slow
 async def test_previous_incident_is_opened_and_its_row_selected(past: WindowDriver) -> None:
     user.press(past.window, "Ctrl+Shift+G")
     await until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
     assert past.window.panels.side.is_open("why")
 
 
-@pytest.mark.slow
 async def test_bookmark_is_a_row_at_the_selected_time(past: WindowDriver) -> None:
     past.click("Recording started")
     selected = past.rows.current
@@ -245,7 +241,6 @@ async def test_count_of_new_rows_does_not_cover_the_selected_row(driver: WindowD
     assert rows.indexAt(QPoint()) == rows.currentIndex()
 
 
-@pytest.mark.slow
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:
     await driver.errors(faults(range(3 * STEP)))
     user.click(driver.header.search_button)
@@ -272,7 +267,6 @@ async def test_timeline_scrolls_to_a_time_that_is_not_loaded(driver: WindowDrive
     assert driver.rows.newer.isVisible()
 
 
-@pytest.mark.slow
 async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["old"])
     old_s, chip = driver.fake.now_s, driver.header.chips.buttons[RowKind.ERRORS]
@@ -332,7 +326,6 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: Wi
     assert driver.header.search.text() == "-node:node2"
 
 
-@pytest.mark.slow
 async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> None:
     await driver.errors(["a" * 60 + "!"])
     user.press(driver.window, "Ctrl+F")
@@ -363,7 +356,6 @@ async def test_export_key_works_in_the_filter(driver: WindowDriver) -> None:
     driver.window.findChildren(ExportDialog)[0].close()
 
 
-@pytest.mark.slow
 async def test_unreadable_journal_leaves_the_rows_in_memory(past: WindowDriver, tmp_path: Path) -> None:
     path = past.fake.monitor.recording_path
     assert path is not None

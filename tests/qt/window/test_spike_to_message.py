@@ -26,7 +26,6 @@ from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import begin, go_on, written
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
 SPIKE_S = START_S + 35.25
 
 
@@ -166,6 +165,7 @@ async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
     assert header.sectionSize(0) >= measure_text("from node1", SMALL)
 
 
+@pytest.mark.slow
 async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     window: MainWindow, tmp_path: Path, fake: FakeCluster
 ) -> None:

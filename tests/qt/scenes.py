@@ -1,0 +1,122 @@
+"""Compares all that the window shows with the files in `fixtures/scenes`: its texts exactly, its pixels roughly.
+
+After an intended change, run the tests with HELIOS_NEW_SCENES=1, and look at what has changed.
+"""
+
+import os
+from collections.abc import Iterator
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QImage
+from PySide6.QtWidgets import (
+    QAbstractButton,
+    QAbstractItemView,
+    QApplication,
+    QComboBox,
+    QHeaderView,
+    QLabel,
+    QLineEdit,
+    QListView,
+    QMenu,
+    QPlainTextEdit,
+    QScrollBar,
+    QWidget,
+)
+
+from tests.support.files import FIXTURES
+
+_FOLDER: Final = FIXTURES / "scenes"
+_ROLE: Final = Qt.ItemDataRole
+# Other versions of Qt and FreeType round and smooth a little differently.
+_SHIFT_PX: Final = 2
+_SHADE: Final = 70
+_ODD_PIXELS: Final = 12
+
+Pixels = npt.NDArray[np.int16]
+
+
+def check_scene(name: str, *parts: QWidget, picture: QWidget | None = None) -> None:
+    """Fail unless the texts of `parts`, and the pixels of `picture`, are those that are stored under this name."""
+    for _level in range(3):  # of nested layouts
+        QApplication.sendPostedEvents()
+    text = "".join(f"{line}\n" for part in parts for line in _lines(part))
+    image = None if picture is None else picture.grab().toImage()
+    if os.environ.get("HELIOS_NEW_SCENES"):
+        (_FOLDER / f"{name}.txt").write_text(text, "utf-8")
+        if image is not None:
+            image.save(str(_FOLDER / f"{name}.png"))
+    assert text == (_FOLDER / f"{name}.txt").read_text("utf-8"), name
+    if image is not None:
+        new, stored = _pixels(image), _pixels(QImage(str(_FOLDER / f"{name}.png")))
+        assert new.shape == stored.shape, name
+        odd = np.argwhere(_unmatched(new, stored) | _unmatched(stored, new))
+        assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
+
+
+def _pixels(image: QImage) -> Pixels:
+    plain = image.convertToFormat(QImage.Format.Format_RGB32)
+    return np.frombuffer(plain.constBits(), np.uint8).reshape(plain.height(), -1, 4)[..., :3].astype(np.int16)
+
+
+def _unmatched(picture: Pixels, other: Pixels) -> npt.NDArray[np.bool_]:
+    """Return where a picture is much brighter than all nearby pixels of the other one."""
+    for axis in (0, 1):
+        other = np.maximum.reduce([np.roll(other, shift, axis) for shift in range(-_SHIFT_PX, _SHIFT_PX + 1)])
+    return np.asarray((picture > other + _SHADE).any(axis=2))
+
+
+def _lines(widget: QWidget) -> Iterator[str]:
+    if not widget.isVisible() or isinstance(widget, QHeaderView | QScrollBar):
+        return
+    is_button = isinstance(widget, QAbstractButton)
+    states = {
+        "checked": isinstance(widget, QAbstractButton) and widget.isChecked(),
+        "disabled": is_button and not widget.isEnabled(),
+        "tab": is_button and widget.focusPolicy() is Qt.FocusPolicy.TabFocus,
+    }
+    texts = _text(widget), widget.accessibleName(), widget.accessibleDescription(), widget.toolTip()
+    if any(texts):
+        yield _joined(type(widget).__name__, *texts, widget.property("kind"), *filter(states.get, states))
+    if isinstance(widget, QAbstractItemView):
+        yield from _rows(widget)
+    for action in widget.actions() if isinstance(widget, QMenu) else ():
+        marks = action.isCheckable() and f"checked: {action.isChecked()}", not action.isEnabled() and "disabled"
+        yield f"  {_joined(action.text() or '---', *marks)}"
+    children = widget.findChildren(QWidget, options=Qt.FindChildOption.FindDirectChildrenOnly)
+    for child in (child for child in children if not child.isWindow()):
+        yield from (f"  {line}" if any(texts) else line for line in _lines(child))
+
+
+def _text(widget: QWidget) -> str:
+    match widget:
+        case QLabel() | QAbstractButton():
+            return widget.text()
+        case QLineEdit():
+            return widget.text() or widget.placeholderText()
+        case QPlainTextEdit():
+            return widget.toPlainText()
+        case QComboBox():
+            return f"{widget.currentText()} of {', '.join(map(widget.itemText, range(widget.count())))}"
+        case _:
+            return ""
+
+
+def _rows(view: QAbstractItemView) -> Iterator[str]:
+    model = view.model()
+    for row in range(model.rowCount()):
+        cells = [
+            model.index(row, column) for column in range(1 if isinstance(view, QListView) else model.columnCount())
+        ]
+        roles = _ROLE.DisplayRole, _ROLE.AccessibleTextRole, _ROLE.ToolTipRole
+        texts = (
+            _joined(*map(cell.data, roles), not cell.flags() & Qt.ItemFlag.ItemIsEnabled and "disabled")
+            for cell in cells
+        )
+        yield f"{'>' if view.selectionModel().isSelected(cells[0]) else ' '} {' || '.join(texts)}"
+
+
+def _joined(*parts: object) -> str:
+    return " | ".join(dict.fromkeys(" ".join(str(part).split()) for part in parts if part))

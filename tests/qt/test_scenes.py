@@ -1,0 +1,193 @@
+"""A user works with a cluster that had a bad few minutes. After each step, all that the panels show is compared."""
+
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtWidgets import QApplication, QMenu
+
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.graphs.time_range import RangeDialog
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, place
+from tests.qt.scenes import check_scene
+from tests.support.fakes import START_S, FakeCluster, show
+from tests.support.recordings import NODES, begin, written
+from tests.support.waiting import until
+from tests.tools.pictures import is_loaded
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems draw and measure letters differently")
+SPIKE_S = START_S + 125
+
+
+def report(fake: FakeCluster, seconds: int, leader: str = "node2", slow_ms: float = 0, but: str = "") -> None:
+    """Let each node except one report every 5 s. node1 leads in term 4, and node2 in term 5."""
+    for _period in range(seconds // 5):
+        fake.wait(5)
+        age_s, peers = round(fake.now_s - START_S), {}
+        for number, node in ((number, node) for number, node in enumerate(NODES) if node != but):
+            fake.status(node, leader=leader, term=4 + NODES.index(leader), commit=1_000 + 20 * age_s + age_s % 3 * 9)
+            fake.frame(node, "uptime", {"current_uptime": f"{3_600 * (number + 1) + age_s}s"})
+            metrics = {"requests": ("counter", 7 * age_s), "sessions": ("gauge", number + age_s % 20)}
+            fake.frame(
+                node,
+                "custom_metrics",
+                {name: {"type": kind, "value": value} for name, (kind, value) in metrics.items()},
+            )
+            ms = slow_ms if slow_ms and node == "node3" else 3 + number + age_s % 3 / 2
+            shares = {"min": 0.1, "p50": 0.5, "avg": 0.6, "p90": 0.8, "p99": 1, "max": 1.5}
+            stats = {"count": age_s} | {f"{name}_value_ms": share * ms for name, share in shares.items()}
+            peers[node] = {"peer_id": node, "append_entries": stats}
+        del peers[leader]
+        fake.frame(leader, "latency", {"aggregated": {"append_entries": stats}, "peers": peers})
+        fake.tick()
+
+
+@pytest.fixture
+async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
+    """Show a cluster with a lost leader, an election, repeated errors, snapshots and a spike."""
+    fake = await begin(tmp_path / "night.journal")
+    for node in NODES:
+        fake.phase(node, Phase.LIVE)
+        fake.sent_subscribe(node, ALL_TOPICS)
+    report(fake, 30, "node1")
+    fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    for old, new, pause_s in (("Follower", "Candidate", 5), ("Candidate", "Leader", 0)):
+        fake.frame("node2", "state_change", {"old_state": old, "new_state": new, "term": 5})
+        fake.wait(pause_s)
+    report(fake, 25, but="node1")
+    fake.phase("node1", Phase.LIVE)
+    for node in NODES:
+        report(fake, 20)
+        fake.frame("node3", "error", {"error": "disk full"})
+        fake.frame(node, "snapshot", {"index": 2_000, "size_bytes": 5_000_000, "duration_ms": 80})
+    report(fake, 10, slow_ms=900)
+    report(fake, 30)
+    fake.wait(1)
+    await written(fake)
+    hidden_window.view.set_appearance(DARK, TimeStyle.UTC)
+    hidden_window.resize(1_280, 800)
+    hidden_window.show()
+    show(hidden_window.view, fake.monitor)
+    await settle(hidden_window)
+    yield fake
+    await fake.monitor.close_recording()
+
+
+async def settle(window: MainWindow) -> None:
+    charts = window.panels.charts
+    for _turn in range(2):
+        window.pacer.refresh()
+        await charts.tasks.wait()
+        await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
+        QApplication.sendPostedEvents()
+
+
+async def check(window: MainWindow, name: str, *, keeps_pointer: bool = False) -> None:
+    panels = window.panels
+    if not keeps_pointer:
+        user.point(panels.header.cluster)
+    await settle(window)
+    parts = panels.nodes, panels.charts, panels.timeline, panels.graph_list
+    check_scene(name, panels.header.range, panels.header.subscriptions, *parts, picture=panels.side.splitter.widget(0))
+
+
+def check_menu(name: str) -> QMenu:
+    menu = QApplication.activePopupWidget()
+    assert isinstance(menu, QMenu)
+    check_scene(name, menu)
+    return menu
+
+
+def click_row(window: MainWindow, words: str) -> None:
+    model = window.panels.timeline.model
+    number = next(number for number, line in enumerate(model.lines) if words in line.row.text)
+    user.click_row(window.panels.timeline.rows, model.index(number))
+
+
+@pytest.mark.usefixtures("night")
+async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
+    charts = window.panels.charts
+    await check(window, "first")
+    user.click(charts, place(charts, SPIKE_S, 150))
+    await settle(window)
+    user.point(charts, place(charts, START_S + 80, 150))
+    await check(window, "pointer", keeps_pointer=True)
+    table = charts.labels.tables[0]
+    user.point(table)
+    user.click_row(table, table.model().index(2, 1))
+    await check(window, "message")
+    assert '"p99_value_ms": 900' in window.panels.inspector.text.plain_text
+    user.click(window.panels.timeline.header.more_graphs)
+    user.choose(check_menu("graph-menu"), "sessions")
+    user.click_row(table, table.model().index(0, 0))
+    await check(window, "isolated")
+
+
+async def test_selection_stays_while_rows_arrive_and_a_filter_is_exported(
+    window: MainWindow, night: FakeCluster
+) -> None:
+    header = window.panels.timeline.header
+    click_row(window, "3 times")
+    user.press(window, "Down")
+    night.frame("node1", "peer_change", {"event_type": "promoted", "peer_id": "node3"})
+    await check(window, "group")
+    user.click(window.panels.side.close_)
+    user.click(header.search_button)
+    user.fill(header.search, "node3 -snapshot")
+    user.press(window, "Return")
+    await settle(window)
+    user.click(header.chips.buttons[RowKind.ERRORS])
+    await check(window, "filter")
+    user.click(header.chips.more)
+    check_menu("chip-menu").close()
+    user.click(header.export)
+    dialog = await user.opened(window, ExportDialog)
+    user.fill(dialog.path, "night.csv")
+    user.press(dialog, "Tab")
+    await settle(window)
+    check_scene("export", dialog, picture=dialog)
+    dialog.reject()
+
+
+async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWindow, night: FakeCluster) -> None:
+    button = window.panels.header.subscriptions
+    user.click(button)
+    for topic in (Topic.LATENCY, Topic.UPTIME):
+        user.click(button.popover.switches[topic])
+    for node in NODES:
+        night.sent_subscribe(node, night.monitor.topics)
+    report(night, 25, but="node3")
+    button.popover.refresh()
+    check_scene("subscriptions", button.popover, picture=button.popover)
+    user.press(button.popover, "Esc")
+    await check(window, "silent")
+    night.wait(40)
+    window.resize(1_500, 900)
+    await check(window, "no-data")
+
+
+@pytest.mark.usefixtures("night")
+async def test_node_range_and_past_incident(window: MainWindow) -> None:
+    charts = window.panels.charts
+    user.click(window.panels.nodes.cards["node3"])
+    await check(window, "node")
+    user.click(window.panels.nodes.cards["node3"])
+    await settle(window)
+    user.click(charts, place(charts, SPIKE_S, 150), user.RIGHT)
+    check_menu("context-menu").close()
+    user.click(window.panels.header.range)
+    user.choose(check_menu("range-menu"), "From")
+    dialog = await user.opened(window, RangeDialog)
+    check_scene("range", dialog)
+    user.press(dialog, "Esc")
+    click_row(window, "the leader")
+    await until(lambda: window.view.is_replay)
+    await check(window, "incident")
