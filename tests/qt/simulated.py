@@ -11,6 +11,7 @@ from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
+from helios_gateway.simulation.engine.raft_interface import RaftSettings
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support.fakes import START_S, FakeCluster
@@ -21,10 +22,17 @@ STEPS_A_SECOND = 10
 class SimulatedFake:
     """Nothing happens by itself but load and snapshots: `run` lets time go by, `fault` does something to it."""
 
-    def __init__(self, *, seed: int = 7, nodes: int = 3, appender: JournalAppender | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        seed: int = 7,
+        nodes: int = 3,
+        appender: JournalAppender | None = None,
+        settings: RaftSettings | None = None,
+    ) -> None:
         self.fake = FakeCluster(appender=appender)
         self.cluster = SimulatedCluster(
-            Simulation(seed=seed, nodes=nodes, is_calm=True), now_ns=lambda: self.fake.now_ns
+            Simulation(seed=seed, nodes=nodes, is_calm=True, settings=settings), now_ns=lambda: self.fake.now_ns
         )
         self.cluster.listen(self._see)
         self._second = 0

@@ -74,8 +74,8 @@ async def _act(window: MainWindow, camera: Camera) -> None:
     window.start_page.demo.click()
     await until(lambda: header.headline.text == "Healthy" and bool(panels.charts.graphs))
     await asyncio.sleep(_FRAME_S)
-    await camera.watch(1)
-    await _open_spike(window, camera, await _make_spike(window, camera))
+    await camera.watch(5)
+    await _open_spike(window, camera, panels.timeline.incidents()[-1].since_ns / NS + 12)
     await camera.click(panels.timeline.header.chips.buttons[RowKind.FAULTS], 1)
     await camera.click(panels.timeline.header.export, 0)
     await until(lambda: bool(window.findChildren(ExportDialog)))
@@ -84,22 +84,6 @@ async def _act(window: MainWindow, camera: Camera) -> None:
     await until(dialog.save_button.isEnabled)
     await camera.watch(3)
     await camera.click(dialog.save_button, 0)
-
-
-async def _make_spike(window: MainWindow, camera: Camera) -> float:
-    """Delay the last follower for a while. Return a time in the spike, in seconds since the epoch."""
-    panels, headline = window.panels, window.panels.header.headline
-    await camera.click(panels.faults, 0)
-    await until(lambda: bool(panels.demo.nodes))
-    await camera.click(panels.demo.nodes[max(panels.demo.nodes.keys() - {window.view.state.health.leader})], 0)
-    await camera.click(panels.demo.buttons["slow"], 0)
-    await camera.watch(3, every_s=3)
-    spike_s = window.view.now_ns / NS
-    await camera.click(panels.demo.buttons["slow"], 0)
-    panels.faults.click()
-    await camera.watch(3, every_s=6)
-    await until(lambda: headline.text == "Healthy")
-    return spike_s
 
 
 async def _open_spike(window: MainWindow, camera: Camera, spike_s: float) -> None:

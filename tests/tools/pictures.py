@@ -5,6 +5,7 @@ for the size of a journal where it is shown.
 """
 
 import asyncio
+import inspect
 import os
 import sys
 import tempfile
@@ -14,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QModelIndex, QPoint, QRect, QSettings
+from PySide6.QtCore import QModelIndex, QPoint, QRect, QSettings, Qt
 from PySide6.QtGui import QPainter, QPixmap
 from PySide6.QtWidgets import QApplication
 
@@ -27,10 +28,11 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
+from helios_desktop.qt.style.theme import DARK, Theme, load_fonts, ui_font
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Slow, Start, Stop
+from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS
 from tests.qt import user
 from tests.qt.simulated import SimulatedFake
 from tests.support.captured_cluster import GATEWAYS, replay
@@ -69,20 +71,15 @@ async def election(_folder: Path) -> FakeCluster:
     return made.fake
 
 
-async def tutorial(folder: Path, steps: int) -> FakeCluster:
-    """The demo with its journal, after so many steps of the tutorial: a latency spike, and a stopped leader."""
-    made = SimulatedFake(appender=await _open_recorder(folder))
-    await made.run(66)
-    await made.fault(Stop(first := made.leader))
-    await made.run(40)
-    await made.fault(Start(first))
-    await made.run(70)
-    if steps >= 1:
-        await made.fault(Slow(200, first))
-        await made.run(10)
-        await made.fault(Slow(0, first))
-        await made.run(50)
-    if steps >= 2:
+async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
+    """The demo with its journal and its history: a leader that was stopped, and a latency spike."""
+    made = SimulatedFake(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
+    await made.run(30)
+    first = made.leader
+    for fault, seconds in ((Stop(first), 25), (Start(first), 45), (Slow(200, first), 20), (Slow(0, first), 50)):
+        await made.fault(fault)
+        await made.run(seconds)
+    if stops_leader:
         await made.fault(Stop(made.leader))
         await made.run(30)
     await written(made.fake)
@@ -163,6 +160,38 @@ async def message(window: MainWindow) -> QPixmap:
     return window.grab()
 
 
+async def named_parts(window: MainWindow) -> QPixmap:
+    """The window without and with its side panel. Each part has a frame with the name of its file."""
+    page, charts = window.panels, window.panels.charts
+    first = page.header, page.nodes, charts, page.timeline, page.graph_list
+    title, table = charts.labels.title_of(charts.graphs[0]), charts.labels.tables[0]
+    second = (
+        page.header.subscriptions,
+        title,
+        charts.stack,
+        table,
+        page.timeline.header,
+        page.timeline.rows,
+        page.inspector,
+    )
+    picture = QPixmap(window.width(), 2 * window.height())
+    with QPainter(picture) as painter:
+        painter.setFont(ui_font(15))
+        for take, parts in ((whole, first), (message, second)):
+            painter.drawPixmap(0, 0, await take(window))
+            for part in filter(None, parts):
+                name = f" {'/'.join(Path(inspect.getfile(type(part))).parts[-2:])} "
+                frame = QRect(part.mapTo(window, QPoint()), part.size()).adjusted(1, 1, -2, -2)
+                label = painter.boundingRect(frame, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignBottom, name)
+                painter.setPen(DARK.warning)
+                painter.drawRect(frame)
+                painter.fillRect(label, DARK.warning)
+                painter.setPen(DARK.background)
+                painter.drawText(label, name)
+            painter.translate(0, window.height())
+    return picture
+
+
 def highest_peak(charts: GraphsPanel) -> QModelIndex:
     """Return the cell with the highest peak in the legend of the first graph."""
     peaks = [row.peak or 0 for row in charts.graphs[0].legend_rows(None)]
@@ -222,10 +251,11 @@ async def _follower(_folder: Path) -> FakeCluster:
 _GRAPHS: Final = partial(panels, keys=("header", "nodes", "charts"))
 
 PICTURES: Final[dict[str, DocsPicture]] = {
-    "window": DocsPicture(partial(tutorial, steps=2), explained, LARGE_PX),
-    "subscriptions": DocsPicture(partial(tutorial, steps=1), subscriptions, _FIRST_PX),
-    "live": DocsPicture(partial(tutorial, steps=0), size=_FIRST_PX),
-    "spike": DocsPicture(partial(tutorial, steps=1), message, _FIRST_PX),
+    "window": DocsPicture(partial(tutorial, stops_leader=True), explained, LARGE_PX),
+    "subscriptions": DocsPicture(tutorial, subscriptions, _FIRST_PX),
+    "live": DocsPicture(tutorial, size=_FIRST_PX),
+    "spike": DocsPicture(tutorial, message, _FIRST_PX),
+    "window-parts": DocsPicture(tutorial, named_parts, _FIRST_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
     "terminal": DocsPicture(slow_disk, terminal),
     "raft-election": DocsPicture(election, _GRAPHS),
