@@ -338,7 +338,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "latency_rise": EventType(
         Severity.NOTICE,
-        "The latency that {node} reports is at least ten times its usual value, and at least 50 ms. "
+        "The latency that {node} reports is at least ten times its usual value, and at least 50\N{NO-BREAK SPACE}ms. "
         "The message does not say which node is slow. Check the network and the disks at {at}.",
         synonyms="slow spike",
     ),

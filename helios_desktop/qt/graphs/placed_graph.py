@@ -11,7 +11,7 @@ from helios_desktop.core.graphs.bands import Band, label_order, label_sides
 from helios_desktop.core.graphs.definitions import GraphLine
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, latency_text
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.graphs.painting import (
@@ -117,7 +117,7 @@ class PlacedGraph:
 def ticks_px(graph: GraphRow, measures: Measures) -> int:
     """Return the width of the value axis. Usual labels all get the same, so that the plots do not move."""
     ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
-    texts = "0000 ms", *(text for _share, text in ticks)
+    texts = "0" + latency_text(100), *(text for _share, text in ticks)
     return math.ceil(max(measure_text(text, measures.axis) for text in texts)) + NAME_GAP_PX
 
 

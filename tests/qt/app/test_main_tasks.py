@@ -89,7 +89,7 @@ async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host
     await until(lambda: bool(panels.charts.graphs[0].lines))
     latency = panels.charts.graphs[0]
     assert {line.line.name: line.last[1] for line in latency.lines} == {"avg": 2.5, "min": 1, "max": 10}
-    assert "append_entries" in latency.definition.caption
+    assert "append_entries" in latency.definition.title
     metric = "metric:counter:request_count"
     await until(lambda: metric in panels.charts.selection.graphs)
     assert "Total number of requests" in panels.charts.selection.graphs[metric].definition.caption
