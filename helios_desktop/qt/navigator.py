@@ -202,7 +202,7 @@ class Navigator(QObject):
             self._go(self._shown)  # the user has come back to the present before the journal was open
 
     def seek_event(self, number: int) -> None:
-        """Go to the time of this event, if a replay is shown."""
+        """Start to move a replay to the event with this number, and close a past incident. Ignored outside a replay."""
         if isinstance(replay := self.source, Replay):
             self._leave_past_incident()
             self._read(partial(self._seek_event, replay, number))
@@ -225,12 +225,12 @@ class Navigator(QObject):
             self._read(partial(self._open_with_end, source.recording_path, latest))
 
     def open_worst_incident(self) -> None:
-        """Show the most severe incident of the file, unless the user moves first."""
+        """Start to open the most severe incident of the shown replay, if any. Navigating elsewhere cancels this."""
         if isinstance(replay := self.source, Replay):
             self._read(partial(self._open_worst, replay))
 
     def leave_incident(self) -> None:
-        """Show the cluster at one time again."""
+        """Close the opened incident, if any, so that the window shows the cluster's state at a single time again."""
         self._go(transitions.with_incident(self._shown, None))
 
     async def shut_down(self) -> None:

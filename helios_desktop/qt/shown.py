@@ -112,12 +112,12 @@ Shown = Page | Content
 
 
 def content_of(shown: Shown) -> Content | None:
-    """Return the cluster or file that is shown, or is behind the page."""
+    """Return `shown`, or for the start page and *All clusters* the view that they cover; None if they cover nothing."""
     return shown.behind if isinstance(shown, Page) else shown
 
 
 def live_of(shown: Shown) -> Live | None:
-    """Return the present of the cluster that is shown, or is behind a page or a file."""
+    """Return the live view of the cluster that is shown, or is behind a page or a file; None without such a cluster."""
     content = content_of(shown)
     if isinstance(content, Live):
         return replace(content, incident=None)
@@ -125,7 +125,7 @@ def live_of(shown: Shown) -> Live | None:
 
 
 def replay_of(shown: Shown) -> Replay | None:
-    """Return the open journal or recording."""
+    """Return the open journal or recording, even if a page covers it; None for a live, paused or empty view."""
     content = content_of(shown)
     return content.replay if isinstance(content, Past | File) else None
 

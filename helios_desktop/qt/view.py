@@ -152,7 +152,7 @@ class ViewContext(QObject):
 
     @property
     def wording(self) -> Wording:
-        """The texts that depend on the source of the cluster."""
+        """The terms for this kind of cluster, such as whether a server is called "gateway" or "member"."""
         return SOURCES[self.state.source].wording
 
     @property
@@ -162,11 +162,11 @@ class ViewContext(QObject):
 
     @property
     def node(self) -> str | None:
-        """The node that the user opened."""
+        """The ID of the node whose details the user has opened; None if no node is open."""
         return self._node
 
     def open_node(self, node: str | None) -> None:
-        """Show everything about one node; None for the whole cluster."""
+        """Open the details of the node with this ID; None closes them. Emit `node_changed` if that is a change."""
         if node != self._node:
             self._node = node
             self.node_changed.emit()
@@ -187,7 +187,12 @@ class ViewContext(QObject):
         return self.navigator.incident is not None and self.navigator.incident.is_past
 
     def show_description(self, description: IncidentDescription | None) -> None:
-        """Set the description of the navigator's incident, or of the headline's."""
+        """Set `description`, and emit `incident_changed` and `description_changed` as needed.
+
+        Args:
+            description: Describes the incident that the user has opened, or else the incident in the headline. None if
+                no incident is shown.
+        """
         before, was_past, is_past = self._description, self._is_description_past, self.is_past_incident
         self._description, self._is_description_past = description, is_past
         if (description and description.incident.key, is_past) != (before and before.incident.key, was_past):
@@ -223,7 +228,7 @@ class ViewContext(QObject):
 
     @property
     def present_ns(self) -> int:
-        """The real time, whatever time is shown."""
+        """The current time in epoch nanoseconds, even in a pause or a replay. A live monitor's clock is preferred."""
         return time.time_ns() if self.live is None else self.live.now_ns()
 
     @property
@@ -233,7 +238,11 @@ class ViewContext(QObject):
 
     @property
     def is_calm(self) -> bool:
-        """Whether the live cluster has been healthy for so long that no duration is shown in seconds."""
+        """Whether all connections work, and the cluster has been healthy for a minute or since an unknown time.
+
+        No duration is then shown in seconds. Unknown health with a leader counts as healthy. False in a pause or a
+        replay.
+        """
         health, now_ns = self.health, self.now_ns
         is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
         if (

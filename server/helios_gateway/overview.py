@@ -82,9 +82,16 @@ class Overview:
         return list(self._rows.values()), self._is_reading
 
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
-        """Return the page's data as a JSON object. Open incidents come before the latest.
+        """Return the web page's data as a JSON object.
 
-        `advice` has the steps for each of `incidents`. While `is_reading`, older incidents can be missing.
+        Args:
+            state: The cluster's current state.
+            now_ns: The current time since the epoch, for the health and for ages.
+
+        Returns:
+            An object with `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`,
+            `members`, `incidents` (at most `MAX_INCIDENTS`: open before closed, the latest first), `advice` (the steps
+            for each of `incidents`) and `is_reading` (True while older incidents can be missing).
         """
         rows, is_reading = self.rows()
         health = assess(state, now_ns)
@@ -185,16 +192,19 @@ class OverviewStream(Stream):
         return "the web page"
 
     def choose_protocol(self, offered: Sequence[str]) -> str:
-        """Return the page's subprotocol, if it is offered."""
+        """Return the web page's WebSocket subprotocol if the client has offered it, otherwise ""."""
         return _PROTOCOL if _PROTOCOL in offered else ""
 
     def first_message(self) -> StreamMessage:
-        """Return all data."""
+        """Return an `overview` message for a new client, with the whole result of `describe` (which can be None)."""
         self._advice = None
         return StreamMessage(self, "overview", self._describe())
 
     def periodic_message(self) -> StreamMessage:
-        """Return the data also if nothing has changed, or a calm cluster would look like a silent gateway."""
+        """Return an `overview` message for all clients. `advice` is left out if they already have it.
+
+        There is a message even if nothing has changed, or a calm cluster would look like a silent gateway.
+        """
         overview = self._describe()
         if overview is not None:
             # The advice is most of the message, and rarely changes.
@@ -223,7 +233,7 @@ class WatchedSimulation(SimulatedCluster):
                 self.overview()
 
     def overview(self) -> dict[str, Any]:
-        """Return what the web page shows."""
+        """Return the web page's current data, in the format of `Overview.describe`."""
         if self._monitor is None:
             self._monitor = _SimulationMonitor(self)
         return self._monitor.describe()

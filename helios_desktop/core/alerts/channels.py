@@ -197,9 +197,12 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
 
 
 def notification_record(notification: Notification) -> dict[str, str | int | None]:
-    """Return the notification as a JSON object. Its keys are a contract. Times are RFC 3339 in UTC.
+    """Return the JSON object that the webhook and the command receive. Its keys are a contract.
 
-    `text` is complete, so that it can be read in a chat; `summary` is the sentence without cluster, state and times.
+    Returns:
+        An object with `text` (the complete message, for a chat), `id`, `status` ("active" or "resolved"), `severity`,
+        `repeat`, `cluster`, `environment` (or None), `summary` (the sentence without cluster, state and times), `since`
+        and `until` (None while active). Times are RFC 3339 in UTC.
     """
     # Each value is one line without control characters, because it also becomes an environment variable.
     cluster, environment, incident, summary = (

@@ -29,7 +29,12 @@ from helios_desktop.core.model.topics import Topic
 
 
 class EndedCondition(Struct, frozen=True, gc=False):
-    """A condition that is over, with its final text."""
+    """An alert condition that is over.
+
+    Attributes:
+        text: The final description, for the resolved alert.
+        until_ns: When the condition ended, since the Unix epoch.
+    """
 
     text: str
     until_ns: int
@@ -133,7 +138,7 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
 
 
 def is_reporting(observer: ObserverState) -> bool:
-    """Return whether the server reports on its node at present, even if only that the node is stopped."""
+    """Return whether the observer is connected, and has data that is not stale or reports its node as stopped."""
     return observer.connection.phase in RECEIVING and (
         not observer.freshness.is_stale or observer.report.stopped is not None
     )

@@ -61,7 +61,7 @@ class SentAlert(Struct, frozen=True):
 
     @property
     def key(self) -> AlertKey:
-        """The key of its condition."""
+        """The kind and the subject of the alert's condition, as in `Alert.key`."""
         return self.kind, self.subject
 
     @property
@@ -172,7 +172,10 @@ def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
 
 
 def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
-    """Return the entry, marked as the latest end of the log if it is resolved."""
+    """Return a resolved entry with an `end_number` after all in `log`, or an active entry unchanged.
+
+    Call this when an alert ends. `log` must not be empty, and is not modified.
+    """
     if entry.resolved is None:
         return entry
     return replace(entry, end_number=min(1 + max(other.end_number for other in log.values()), _MAX_COUNT))
@@ -192,7 +195,10 @@ def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = Tru
 
 
 def moved(entry: SentAlert, by_ns: int) -> SentAlert:
-    """Return the entry after the clock was set by `by_ns`. Its id stays. No time is moved before the epoch."""
+    """Return the entry with `by_ns` added to its times, to follow a correction of the clock.
+
+    The id stays. A negative shift is limited so that no time lies before the epoch.
+    """
     return shifted(entry, max(by_ns, -entry.active.since_ns))
 
 
@@ -203,7 +209,10 @@ def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notific
 
 
 def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
-    """Return the entries of both logs, each as far as it has come in either."""
+    """Return the union of two notification logs, without modifying them.
+
+    An alert that is in both gets one entry, with the furthest progress of its notifications and deliveries.
+    """
     return own | {key: _merged(own[key], entry) if key in own else entry for key, entry in other.items()}
 
 

@@ -106,7 +106,7 @@ class Notifier:
 
     @property
     def due_counts(self) -> dict[str, int]:
-        """The `due_count` of each channel that is set."""
+        """How many alerts wait for delivery (see `due_count`), by the `AlertChannel` value of each set channel."""
         return {channel: self.due_count(channel) for channel in channels_of(self._settings())}
 
     def due_count(self, channel: AlertChannel) -> int:
@@ -121,16 +121,22 @@ class Notifier:
 
     @property
     def shared_log(self) -> NotificationLog:
-        """The entries that other gateways of the cluster need to continue."""
+        """A copy of the notification log, by alert id, for the `merge` of another gateway that watches the cluster.
+
+        Alerts of `OWN_KINDS` are left out, because each gateway sends these for itself.
+        """
         return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
 
     def merge(self, other: NotificationLog) -> None:
-        """Add the `shared_log` of another gateway."""
+        """Merge another gateway's `shared_log` into the notification log, so that its deliveries are not repeated."""
         shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
         self._replace(notification_log.merged(self._entries, shared))
 
     def shift(self, by_ns: int) -> None:
-        """Follow a correction of the clock, so that durations and reminders stay right."""
+        """Add `by_ns` to the times in the notification log, so that durations and reminders stay right.
+
+        Call this when the clock was corrected. `by_ns` is negative if the clock was set back.
+        """
         self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
 
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:

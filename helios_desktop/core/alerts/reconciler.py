@@ -66,20 +66,26 @@ class AlertCheck:
     has_lease: bool
 
     def decides(self, kind: AlertKind) -> bool:
-        """Return whether alerts of this kind need not wait for another recorder."""
+        """Return whether this recorder is responsible for alerts of this kind: with the lease, or for `OWN_KINDS`."""
         return self.has_lease or kind in OWN_KINDS
 
     def can_see(self, alert: Alert) -> bool:
-        """Return whether there is data behind an active alert. An incident also stays open without data."""
+        """Return False for an incident's alert while no observer `is_reporting`, otherwise True.
+
+        An incident stays open without data, so its active alert then does not prove that the trouble continues.
+        """
         return alert.kind != "incident" or any(map(is_reporting, self.state.observers.values()))
 
     def is_current(self, alert: Alert) -> bool:
-        """Return whether the trouble of an active alert goes on, and is not only waiting for its end."""
+        """Return whether the condition of an active alert still holds.
+
+        False if the alert only waits to be resolved: it is in `Alerts.cleared`, or its incident has a `back_ns`.
+        """
         back = (("incident", incident.subject) for incident in self.state.open_incidents if incident.back_ns)
         return alert.key not in {*self.alerts.cleared, *back}
 
     def end_of(self, number: int | None) -> Alert | None:
-        """Return the alert with this number if it is resolved."""
+        """Return the resolved alert with this `Alert.number`; None if it is active or unknown, or `number` is None."""
         return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
 
     def worded(self, alert: Alert) -> Alert:
@@ -98,7 +104,10 @@ class AlertCheck:
 
 
 class Reconciler:
-    """Remembers how the alerts of this run relate to the entries of the log."""
+    """Updates a cluster's notification log from its alerts. Use one instance for all checks of the cluster.
+
+    The log can have entries from earlier runs and other recorders, which are matched to this process's alerts.
+    """
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
@@ -113,7 +122,11 @@ class Reconciler:
         self._counts, self._previous_counts = Counter[Hashable](), Counter[Hashable]()
 
     def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
-        """Return the log after a check. Call it exactly once per check."""
+        """Return a new notification log, with entries added, updated and resolved according to a check's alerts.
+
+        Call this exactly once per `check_alerts`, because waits are counted in calls. `log` is not modified, and
+        nothing is sent or saved.
+        """
         self._previous_counts, self._counts = self._counts, Counter()
         log = dict(log)
         for alert in self._missing(log, check):

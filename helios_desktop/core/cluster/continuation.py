@@ -21,7 +21,10 @@ _SOURCE: Final = "last run"
 
 
 def last_seen_in(state: ClusterState) -> LastSeen | None:
-    """Return what the next run continues, given the last state of a run; None if nothing was ever reported."""
+    """Return the members, leader and start times in the last state of a monitoring run, to pass to `first_tick`.
+
+    If the run never learned the members, return `state.last_seen` from the run before, which can be None.
+    """
     if not state.members:
         return state.last_seen
     pending = state.last_seen or LastSeen(0)
@@ -41,7 +44,10 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
 
 
 def first_tick(at_ns: int, seen: LastSeen) -> Observation:
-    """Return the observation with which a run continues an earlier one."""
+    """Return a tick at `at_ns` that carries `seen`, the result of `last_seen_in` for the previous run.
+
+    Fold this tick first in a new run, so that the changes between the two runs become events.
+    """
     return Observation(MONITOR, 0, at_ns, Kind.TICK, msgspec.json.encode(seen).decode(), _SOURCE)
 
 

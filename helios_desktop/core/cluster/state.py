@@ -158,7 +158,7 @@ class Traffic(Struct, frozen=True, gc=False):
 
 
 class Freshness(Struct, frozen=True, gc=False):
-    """Whether the statuses of one server arrive on time. Each status clears both flags."""
+    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`."""
 
     last_status_ns: int | None = None
     """When the last status arrived; None before the first."""
@@ -278,7 +278,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_down(self) -> bool:
-        """Whether its last attempt to get a status has failed, and it will try again."""
+        """Whether the monitor waits to reconnect, or the server is stale and its last status request timed out."""
         return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)
 
 
@@ -346,7 +346,14 @@ class BlindSpan(Struct, frozen=True, gc=False):
 
 
 class RoleSpan(Struct, frozen=True, gc=False):
-    """What the view said about a member from `since_ns` until its next span; `role` None: it was not a member."""
+    """A period in which a member's role, term and reachability stayed the same. The member's next span ends it.
+
+    Attributes:
+        role: None if the node was not a member.
+        term: The member's own term; None if unknown.
+        since_ns: The start, in nanoseconds since the Unix epoch.
+        reachability: The member's `MemberHealth.reachability` during the period.
+    """
 
     role: Role | None
     term: int | None
@@ -590,7 +597,10 @@ def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
 
 
 def is_state_old(state: ClusterState, now_ns: int) -> bool:
-    """Return whether the state has not changed for so long, not even by a tick, that it must not look current."""
+    """Return whether the last observation, ticks included, was more than `STALE_AFTER_NS` before `now_ns`.
+
+    Such a state must not be shown as current. A state from log files (`has_hindsight`) is never old.
+    """
     return now_ns - state.now_ns > STALE_AFTER_NS and not state.has_hindsight
 
 

@@ -150,14 +150,19 @@ def _with_restart(state: ClusterState, change: MemberChange) -> ClusterState:
 
 
 def reset_cluster(state: ClusterState) -> ClusterState:
-    """Forget the cluster, because another one has taken its place. Connections and the past stay."""
+    """Return the state without its term, members, write history, member changes and data losses.
+
+    Call this when another cluster has taken the place of the known one. Observers, leaderships, outages and incidents
+    are kept.
+    """
     return replace(state, term=None, members={}, nodes={}, writes=WriteHistory(), changes=(), data_losses=())
 
 
 def end_hindsight(state: ClusterState) -> ClusterState:
-    """Keep the past that logs have shown, and begin like a monitor that has just started.
+    """Return the state with which live monitoring begins after log files have been read.
 
-    No live report is compared with a logged one, so nothing seems to change. Open incidents and outages continue.
+    Leaderships, outages, blind spans and role spans are kept, and open incidents and outages continue. Observers and
+    members are forgotten, so that no live report is compared with a logged one and mistaken for a change.
     """
     unknown = ClusterHealth(members={node: MemberHealth(node) for node in state.members})
     past = _without_status(replace(state, observers={}), unknown)

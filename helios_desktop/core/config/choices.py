@@ -23,7 +23,7 @@ _SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 @dataclass(frozen=True)
 class DialogChoice:
-    """A button at the top of the dialog."""
+    """The title and the subtitle of a button at the top of the Connect dialog, which selects what to connect to."""
 
     title: str
     subtitle: str
@@ -96,7 +96,10 @@ LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectChoice:
-    """Return the choice for at least one address. If they are mixed, the last in `CHOICES` counts."""
+    """Return the kind of cluster that the Connect dialog selects for these addresses; `GATEWAY` if none matches.
+
+    If the addresses are of several kinds, the last kind in `CHOICES` is returned.
+    """
     return next((choice for choice in reversed(CHOICES) if any(map(choice.has, addresses))), GATEWAY)
 
 

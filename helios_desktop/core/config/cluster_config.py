@@ -22,7 +22,12 @@ _UNLIMITED_BYTES: Final = 2**62
 
 
 class EarlierObservations(Protocol):
-    """What the demo or logs show from `since_ns` until now. Only the first monitor gets its observations."""
+    """History from the demo or from log files, which a monitor applies before it connects.
+
+    Attributes:
+        since_ns: When the history begins, since the Unix epoch.
+        observations: The history, oldest first. It can be read once, so only the first monitor gets it.
+    """
 
     since_ns: int
     observations: Iterator[Observation]
@@ -118,14 +123,16 @@ class ClusterConfig:
 
     @property
     def lacks_login(self) -> bool:
-        """Return whether the user must sign in before it makes sense to connect."""
+        """Whether the user must sign in before connecting: the servers use tokens, and the login lacks its password."""
         return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
 
 async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
-    """Load the saved credentials of a cluster; None if it has a username, but no secret is saved.
+    """Load the password and the token of a saved cluster. This can wait for the user to unlock the keyring.
 
-    A cluster without an ID has none.
+    Returns:
+        The credentials, which are empty if the cluster has neither a username nor a token. None if it has a username
+        but no saved secret, so that the user must be asked. A cluster whose `id` is "" has no secrets.
     """
     if not saved_cluster.needs_secret:
         return Credentials()

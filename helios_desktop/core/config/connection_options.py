@@ -50,7 +50,11 @@ _OPTIONS: Final = (
 
 
 def endpoint_addresses(endpoints: str) -> str:
-    """Return the value of `--endpoints` as addresses. Raises `click.UsageError`."""
+    """Return the text of `--endpoints` with the scheme that marks each address as an etcd member.
+
+    Raises:
+        click.UsageError: This installation does not support etcd.
+    """
     from helios_desktop.core.sources.registry import member_source  # noqa: PLC0415 - it would delay --help
 
     if (source := member_source()) is None:
@@ -59,7 +63,10 @@ def endpoint_addresses(endpoints: str) -> str:
 
 
 def connection_options(callback: _Callback) -> _Callback:
-    """Add the options to a command. Apart from `endpoints`, each has the name of a field of `SourceOptions`."""
+    """Decorate a click command with the options for connecting to a cluster, such as login and TLS.
+
+    The command gets each as a keyword argument. All but `endpoints` are named like fields of `SourceOptions`.
+    """
     for option in reversed(_OPTIONS):
         callback = option(callback)
     return callback

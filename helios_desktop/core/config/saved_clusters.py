@@ -102,7 +102,10 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
 
     @property
     def needs_secret(self) -> bool:
-        """Whether a password or token can belong to it. If not, the keyring is not opened, since it may be locked."""
+        """Whether the cluster can have a saved secret: it has a username, or addresses that accept tokens.
+
+        Also True if an address is invalid. If False, do not open the keyring, since it may be locked.
+        """
         try:
             return bool(self.username) or accepts_tokens(parse_addresses("\n".join(self.addresses)))
         except AddressError:
@@ -263,7 +266,11 @@ def _line_error(path: Path, line: int, reason: str) -> SavedClusterError:
 
 
 def table_of(saved_cluster: SavedCluster) -> dict[str, object]:
-    """Return a cluster as a table of the file, without default values. Raises `SavedClusterError`."""
+    """Return the keys and values of a cluster's table in `profiles.toml`, without `id` and default values.
+
+    Raises:
+        SavedClusterError: A field has an invalid value.
+    """
     values = msgspec.structs.asdict(saved_cluster)
     del values["id"]
     try:
@@ -299,7 +306,7 @@ class Trash:
 
     @property
     def last(self) -> SavedCluster | None:
-        """The cluster that `undo` would restore."""
+        """The most recently removed cluster, which `undo` would restore; None if there is nothing to undo."""
         return self._removals[-1].saved_cluster if self._removals else None
 
     async def remove(self, saved_cluster: SavedCluster) -> None:

@@ -46,7 +46,7 @@ class Keyring(Protocol):
     """The methods of a keyring backend that we use. Each can block until the user answers a prompt."""
 
     def get_password(self, service: str, username: str) -> str | None:
-        """Return the secret, or None."""
+        """Return the entry `username` of the application `service`; None if there is none."""
 
     def set_password(self, service: str, username: str, password: str) -> None:
         """Save `password` as the entry `username` of the application `service`."""
@@ -65,18 +65,23 @@ class ServiceCredentials:
         self._folder = folder
 
     def get_password(self, _service: str, username: str) -> str | None:
-        """Return the secret, or None."""
+        """Return the stripped text of a credential's file; None if it is missing. Raises any other OSError.
+
+        Args:
+            _service: Ignored.
+            username: The keyring entry, such as `orders/password` for the file `orders.password`.
+        """
         try:
             return (self._folder / username.replace("/", ".")).read_text("utf-8").strip()
         except FileNotFoundError:
             return None
 
     def set_password(self, _service: str, username: str, _password: str) -> None:
-        """Raise an error, so that the secret is only kept in memory."""
+        """Always raise `PermissionError`, because the credentials are read-only. `Secrets` then uses its memory."""
         raise PermissionError(username)
 
     def delete_password(self, _service: str, username: str) -> None:
-        """Raise an error."""
+        """Always raise `PermissionError`, because systemd's credentials are read-only."""
         raise PermissionError(username)
 
 
@@ -135,7 +140,7 @@ class Secrets:
         return "No keyring found: passwords and tokens are kept for this session only."
 
     async def prepare(self) -> None:
-        """Find the keyring."""
+        """Look for the keyring in a thread, if not done yet. Await this before reading `where` or `is_persistent`."""
         async with self._lock:
             await self._prepare()
 

@@ -106,7 +106,14 @@ class Setting(Struct, frozen=True):
 
 
 class Section(Struct, frozen=True):
-    """A section of the file."""
+    """The declaration of one table of a settings file.
+
+    Attributes:
+        name: The table's name in the file, such as "window".
+        title: The heading that the user sees.
+        about: The help text; "" for none.
+        settings: The table's settings.
+    """
 
     name: str
     title: str
@@ -189,7 +196,10 @@ def _fields(of: inspect.Type) -> Sequence[inspect.Field]:
 
 
 def initial_value(of: inspect.Type) -> Any:
-    """Return the value for a new entry of a table whose values have the type `of`."""
+    """Return the starting value for a new entry of a settings table whose values have the type `of`.
+
+    The value is an empty set, a number's minimum (or 0), the first choice of a Literal, True, or else "".
+    """
     match of:
         case inspect.FrozenSetType():
             return frozenset[str]()

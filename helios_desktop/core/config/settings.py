@@ -176,7 +176,13 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         return f"AlertSettings({', '.join(f'{name}={getattr(self, name)!r}' for name in fields)})"
 
     def notifies(self, kind: AlertKind, saved_id: str) -> bool:
-        """Return whether the user wants this alert. `saved_id` is "" for a cluster that is not saved."""
+        """Return whether notifications of this kind are turned on for a cluster. Quiet hours are not checked.
+
+        Args:
+            kind: The kind of alert.
+            saved_id: The `SavedCluster.id`; "" for a cluster that is not saved. Its entry in `clusters`, if any,
+                replaces `kinds`.
+        """
         return kind in self.clusters.get(saved_id, self.kinds)
 
     def is_quiet(self, now: datetime) -> bool:

@@ -32,7 +32,7 @@ class Job:
             raise ExportCancelled
 
     def last_count(self, counts: Iterable[RecordingCounts]) -> RecordingCounts:
-        """Return the last of these growing counts, which is the total."""
+        """Consume the running totals of `Search.count`, checking for cancellation, and return the final total."""
         total = RecordingCounts({}, None, None)
         for latest in counts:
             total = latest

@@ -80,7 +80,12 @@ class Checked:
 
 
 def checked_curves(span: Range, source: str) -> list[Curves]:
-    """Return empty curves for each graph that a rule names for this key of `SOURCES`."""
+    """Return one empty `Curves` per graph that the rules of a source check, for `RecordedRange.fill`.
+
+    Args:
+        span: Start and end of the time range, in nanoseconds since the epoch.
+        source: The `Source.name` of the recorded source.
+    """
     keys = (key for rule in rules_for(source) for key in _keys(rule))
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 

@@ -230,7 +230,7 @@ class Curves:
         self._known: set[SeriesKey] = set()
 
     def add(self, store: SeriesSource) -> None:
-        """Add the samples of these series."""
+        """Add the samples that the chosen graphs need from `store`. Call it once per block of samples, oldest first."""
         keys, wanted = set(store.keys()), set[SeriesKey]()
         if keys != self._known:
             self._known = keys
@@ -242,7 +242,10 @@ class Curves:
                 self._curves[key].add(series.times_s, series.values, series.breaks_s)
 
     def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
-        """Yield the graphs that have data. Latency without percentiles has a graph per kind of RPC."""
+        """Yield (definition, its (line, curve) pairs) for each graph that has data. `state` supplies the lines' names.
+
+        Latency without percentiles has a graph per kind of RPC.
+        """
         curves = {key: curve for key, curve in self._curves.items() if curve.columns}
         for shown in self._definitions(curves):
             if lines := [(line, curves[line.key]) for line in shown.lines(curves, state) if line.key in curves]:
@@ -356,7 +359,7 @@ def graph(
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
-    """Return rising positions in percent, moved so that they are `gap` apart and at most 100."""
+    """Move labels apart: return the ascending `positions` at least `gap` apart and at most 100, all in percent."""
     moved = list(accumulate(positions, lambda before, position: max(position, before + gap)))
     return [round(min(position, 100 - gap * (len(moved) - 1 - number)), 2) for number, position in enumerate(moved)]
 

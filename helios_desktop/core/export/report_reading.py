@@ -52,7 +52,7 @@ class RecordedRange:
     summary: RangeSummary
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
-        """Add the recorded samples to these curves."""
+        """Read the samples of this range from the file, and add them to each of `curves`. `job` can cancel the call."""
         blocks = [block for run in recorded_runs(self.reader, *self.span) for block in run.blocks]
         for done, block in enumerate(blocks, 1):
             series, _is_reduced = series_of(reversed(block()))

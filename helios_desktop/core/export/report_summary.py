@@ -89,7 +89,7 @@ class RangeSummary:
 
     @property
     def outages(self) -> list[Outage]:
-        """The outages that the incidents store, the longest first."""
+        """The outages of all incidents, each once, the longest first."""
         found = dict.fromkeys(outage for row in self.incidents for outage in row.incident.outages)
         return sorted(found, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0), reverse=True)
 
@@ -100,7 +100,7 @@ class RangeSummary:
 
     @property
     def is_open(self) -> bool:
-        """Whether an incident lasts at the end of the range."""
+        """Whether an incident is still ongoing at the end of the range."""
         return any(reported.row.is_open for reported in self.incidents)
 
     @property
@@ -128,7 +128,12 @@ def _danger(fault: Fault) -> int:
 
 
 def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Severity]:
-    """Sort key: danger to the data, then the length of the outage, then the severity."""
+    """Return a sort key that is higher for a more important incident.
+
+    Returns:
+        The rank of the danger to the data, the outage's minimum and maximum duration in nanoseconds (both -1 without
+        an outage), and the severity.
+    """
     incident, outage = reported_incident.incident, reported_incident.incident.outage
     danger = max(map(_danger, incident.faults))
     lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)

@@ -80,7 +80,7 @@ def _bands_of(period: Period) -> Iterator[Band]:
 
 
 def label_order(found: Sequence[Band]) -> list[Band]:
-    """Return the bands that have a label: the proved ones first, and of those the longest."""
+    """Return the bands of outages in the order of their labels' priority: proved outages first, then longest first."""
     return sorted(
         (band for band in found if band.outage),
         key=lambda candidate: (not candidate.proved_ns, candidate[0] - candidate[1]),

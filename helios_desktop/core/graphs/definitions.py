@@ -83,7 +83,7 @@ class GraphLine(NamedTuple):
 
     @property
     def member(self) -> str:
-        """The name without the statistic, which it has if the member has two lines."""
+        """The name of the line's member, such as `node2` for `node2 p99`; `name` if the line is not about a peer."""
         return self.key.name if self.key.kind == "peer" else self.name
 
 
@@ -377,12 +377,12 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the graphs for these series, without custom metrics."""
+    """Return `range_graphs`, `standard_graphs` and `measured_graphs` as one list, given the keys of all series."""
     return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
 
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the graphs that rules declare, as far as the members report their values."""
+    """Return each graph that a rule declares, if `keys` has a series of measured values for that graph."""
     known = {key.name for key in keys if key.kind == "measured"}
     return [
         GraphDefinition(
@@ -489,6 +489,9 @@ def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
 
 
 def node_name_of(name: str, state: ClusterState) -> str:
-    """Return the node of this gateway; the name of the gateway if the node is unknown, or changes."""
+    """Return the name of the node behind the observer `name`, which is a key of `state.observers`.
+
+    The result is `name` itself if the node is unknown, or if a load balancer switches between nodes.
+    """
     observer = state.observers.get(name)
     return name if observer is None or observer.node is None or observer.is_balanced else observer.node

@@ -203,12 +203,12 @@ class GraphRow:
 
     @property
     def read_lines(self) -> list[ShownLine]:
-        """The lines whose values can be in the gutter."""
+        """The lines that can supply `reading`: `lines` without min and max lines, unless there are no others."""
         return [shown for shown in self.lines if not shown.line.key.is_bound] or self.lines
 
     @property
     def is_off(self) -> bool:
-        """Whether its topic is turned off at the end of the time range."""
+        """Whether the subscription that the graph needs is turned off at the end of the time range."""
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def read(self, pointed_ns: int | None) -> None:
@@ -235,7 +235,10 @@ class GraphRow:
         return {name: value for name, (_at_s, value) in self._points.items()}
 
     def sample_time(self, at_ns: int) -> int:
-        """Return the time of the most extreme sample that is drawn at this time; that time itself if there is none."""
+        """Snap the pointer's time to the worst visible sample near the pointer. Both times are in epoch nanoseconds.
+
+        The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
+        """
         scale, sign = self.data.scale, -1 if self.definition.is_low_bad else 1
         found = self._samples_at(
             self.read_lines, self._known_s(at_ns), _POINTER_PX * scale.span_ns / NS / scale.width_px
@@ -278,7 +281,11 @@ class GraphRow:
         return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
 
     def legend_rows(self, leader: str | None) -> list[LegendRow]:
-        """Return a row per line by name. A graph about followers also has one for `leader`, who has no value."""
+        """Return the legend: one row per line, sorted by name if the lines belong to members.
+
+        Args:
+            leader: The leader's node name, or None. A graph about followers gets a row without a value for that node.
+        """
         if self._summaries is None:
             self._summaries = list(map(self._summary, self.all_lines))
         rows = [row._replace(value=self.current.get(row.line.name)) for row in self._summaries]

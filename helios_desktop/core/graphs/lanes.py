@@ -44,7 +44,12 @@ def with_term(text: str, term: int | None) -> str:
 
 
 def leader_lane(periods: Sequence[Period], since_ns: int) -> list[LeadershipInterval]:
-    """Return the leaders that are not over by `since_ns`, oldest first, and the times without a known one."""
+    """Return who was leader when, oldest first, including the intervals without a known leader.
+
+    Args:
+        periods: The data, oldest first.
+        since_ns: Intervals that have ended by this time, in epoch nanoseconds, are left out.
+    """
     found: list[LeadershipInterval] = []
     for period in periods:
         first_ns, last_ns, state = max(since_ns, period.since_ns), period.until_ns, period.state

@@ -237,7 +237,7 @@ def joined(parts: Sequence[Sampled]) -> Sampled:
 
 
 def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
-    """Return the samples in [since_s, until_s). They are copied, unless they cannot change."""
+    """Return the samples in [since_s, until_s), in epoch seconds. Writable arrays are copied, read-only ones shared."""
     first, last = np.searchsorted(samples.times_s, (since_s, until_s)).tolist()
     breaks = samples.breaks_s
     breaks = breaks[(breaks >= since_s) & (breaks < until_s)]

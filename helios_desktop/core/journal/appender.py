@@ -114,7 +114,10 @@ class JournalAppender:
         return (is_due or self._writer_thread.needs_checkpoint) and not self._queue.is_dropping
 
     def record(self, *recorded: RecordedObservation) -> None:
-        """Record observations, oldest first, with the events that they reported and the numbers of these."""
+        """Queue observations with their numbered events for writing, oldest first. This call does not block.
+
+        Observations beyond `max_waiting_bytes` are dropped, and counted in `lost`. Check `wants_checkpoint` afterwards.
+        """
         lost, put_bytes = self._queue.lost, self._queue.put_bytes
         self._queue.put(recorded)
         self._bytes_since_checkpoint += self._queue.put_bytes - put_bytes
@@ -133,7 +136,10 @@ class JournalAppender:
         self._queue.put_checkpoint(checkpoint)
 
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Continue with this state in a new run, because times within a run never decrease."""
+        """Queue the end of the current run, and the start of a run whose first state is `checkpoint`.
+
+        Call it when the clock was set or the state was replaced, because times within a run never decrease.
+        """
         self._since_checkpoint = self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 

@@ -59,7 +59,13 @@ PUT_CHUNK: Final = "INSERT OR REPLACE INTO chunk VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 
 
 class Periodic(NamedTuple):
-    """Marks an observation as a periodic message. `offset` is the position of that event among the observation's."""
+    """Describes the event of a periodic message, which is stored only in its chunk.
+
+    Attributes:
+        offset: The index of the event among the new events of its observation.
+        type: The event's type.
+        node: The node that the event is about.
+    """
 
     offset: _Count
     type: str
@@ -67,7 +73,12 @@ class Periodic(NamedTuple):
 
 
 class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
-    """An observation, the number of new events that it reported, and which of them is the message itself."""
+    """An observation as a chunk stores it. The fields up to `status` are those of `Observation`.
+
+    Attributes:
+        events: How many new events the observation reported.
+        periodic: Which of these events is the periodic message itself; None if there is no such event.
+    """
 
     received_ns: Int64
     observer: str

@@ -60,7 +60,12 @@ class GuardedConnection(sqlite3.Connection):
     _max_steps = _FREE_STEPS
 
     def guard(self, path: Path | None = None) -> None:
-        """Limit the cost of statements. Without a path, the number of steps is not limited."""
+        """Limit the size of values and statements, and make statements cancellable.
+
+        Args:
+            path: The open file, whose size limits the steps of a statement. None keeps the path of an earlier call;
+                without any path, the steps are not limited.
+        """
         self._path = path or self._path
         self.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, MAX_VALUE_BYTES)
         self.setlimit(sqlite3.SQLITE_LIMIT_SQL_LENGTH, _MAX_SQL_BYTES)

@@ -49,7 +49,7 @@ _decode: Final = msgspec.json.Decoder(_Details).decode
 
 
 class JournalRow(Struct, frozen=True, gc=False):
-    """An event as the timeline lists it. `seq` is the number of its observation."""
+    """The summary of a stored event, without its body. `id` is the event's number, `seq` its observation's number."""
 
     id: int
     at_ns: int
@@ -118,7 +118,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
 
 def is_periodic(event: Event) -> bool:
-    """Return whether an event is a periodic message, which gets no row."""
+    """Return whether an event is a plain message of `PERIODIC_TYPES`, which is not stored in the table `event`."""
     return event.type in PERIODIC_TYPES and _is_plain(event)
 
 

@@ -119,7 +119,14 @@ def compute_manifest(reader: JournalReader) -> Manifest:
 
 
 def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
-    """Return the facts about the cluster from `meta`, without those about the file."""
+    """Return the metadata that describes the cluster, and so can be copied to another file.
+
+    Args:
+        meta: The result of `JournalReader.meta`.
+
+    Returns:
+        All entries, such as "cluster", "environment" and "sources", except "manifest", "owner" and "places".
+    """
     return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES}}
 
 
@@ -132,7 +139,7 @@ def decode_manifest(stored: str) -> Manifest | None:
 
 
 def encode_manifest(manifest: Manifest) -> str:
-    """Return the manifest as it is stored in `meta`."""
+    """Return the text to store under the key `MANIFEST` in the table `meta`. `decode_manifest` reads that text."""
     return _encode(manifest).decode()
 
 

@@ -45,9 +45,14 @@ def is_set_aside(path: Path) -> bool:
 
 
 def set_aside(path: Path, label: str) -> Path:
-    """Add a label and the time to the name of a file and its log, and return the new name.
+    """Rename a journal and its write-ahead log to `<stem>-<label>-<time>`, and return the journal's new path.
 
-    No connection may be open. Raises OSError. Then the file keeps its name.
+    Args:
+        path: The journal. No connection to it may be open.
+        label: Why the journal is not continued, such as "damaged".
+
+    Raises:
+        OSError: Renaming failed. The file keeps its name.
     """
     stamp, number = time.strftime("%Y%m%dT%H%M%S"), 0
     while True:

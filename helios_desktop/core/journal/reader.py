@@ -105,7 +105,7 @@ class SampleRow:
 
 @dataclass(frozen=True)
 class Extent:
-    """How much a journal contains, and its time range. The times are None if there is nothing."""
+    """How many observations and events a file has, and its time range in epoch nanoseconds (None if it is empty)."""
 
     observations: int
     events: int
@@ -174,11 +174,11 @@ class JournalReader:
         ]
 
     def first_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
-        """Return the oldest chunk that meets an SQL condition."""
+        """Return the header of the oldest chunk that meets an SQL condition as in `chunks`; None if no chunk does."""
         return next(iter(self.chunks(where, *values, limit=1)), None)
 
     def last_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
-        """Return the newest chunk that meets an SQL condition."""
+        """Return the header of the newest chunk that meets an SQL condition as in `chunks`; None if no chunk does."""
         return next(iter(self.chunks(where, *values, order="first_seq DESC", limit=1)), None)
 
     def lines(self, chunk: ChunkHeader) -> list[ChunkLine]:
@@ -295,7 +295,7 @@ class JournalReader:
             after = chunk.last_seq
 
     def seq_at(self, at_ns: int) -> int:
-        """Return the number of the last observation until `at_ns`, 0 if there is none."""
+        """Return the number of the last observation received at or before `at_ns` (epoch nanoseconds); 0 if none."""
         with self.snapshot():
             chunk = self.last_chunk("first_ns <= ?", at_ns)
             if chunk is None:
@@ -322,7 +322,11 @@ class JournalReader:
     # Facts about the file
 
     def meta(self) -> dict[str, str]:
-        """Return the facts about the cluster and the file."""
+        """Return the table `meta` by key. Any key can be missing.
+
+        The keys include "cluster" (its name), "environment", "sources" (one address per line), "remarks" (one per
+        line), and "manifest" (for `decode_manifest`).
+        """
         return dict(self._connection.execute("SELECT key, value FROM meta").fetchall())
 
     def runs(self) -> list[RunRow]:
@@ -343,7 +347,7 @@ class JournalReader:
         return [Note(*row) for row in self._connection.execute(f"SELECT {COLUMNS} FROM note ORDER BY at_ns, id")]  # noqa: S608 - our own names
 
     def checkpoint(self, seq: int) -> CheckpointRow | None:
-        """Return the last checkpoint at `seq` or before."""
+        """Return the last checkpoint at or before the observation number `seq`; None if there is none."""
         row = self._connection.execute(
             "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint "
             "WHERE seq <= ? ORDER BY seq DESC LIMIT 1",

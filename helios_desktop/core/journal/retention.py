@@ -143,7 +143,11 @@ class Retention:
             raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
-        """Delete some segments, or return some pages to the disk. Return whether there may be more to do."""
+        """Do one small step of enforcing the limits: delete the oldest segments, or else shrink the file.
+
+        Returns:
+            True if there may be more to do, so that the caller should call again soon.
+        """
         chosen = self._choose(connection)
         if chosen is None:
             return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
@@ -191,9 +195,9 @@ class Retention:
 
 
 def delete_before(path: Path, limit_ns: float) -> None:
-    """Delete the data before a time from a journal, unless it is being recorded. Notes keep the data around them.
+    """Delete the data before `limit_ns` (epoch nanoseconds) from a journal, unless the journal is being recorded.
 
-    A journal of which nothing is left is removed.
+    Notes keep the data around them. A journal of which nothing is left is removed.
 
     Raises:
         Failure: The file cannot be read or written.

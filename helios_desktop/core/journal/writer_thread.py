@@ -114,7 +114,7 @@ class WriteQueue:
         return self._dropping_since_ns is not None
 
     def put(self, recorded: Sequence[RecordedObservation]) -> None:
-        """Add observations, as many as fit."""
+        """Queue one or more observations, oldest first. Any that exceed the memory limit are dropped and counted."""
         size = sum(map(_queued_bytes, recorded))
         if self._put_bytes - self._written_bytes + size > self._max_bytes:
             if len(recorded) > 1:
@@ -149,7 +149,7 @@ class WriteQueue:
         self._announce()
 
     def close_gap(self) -> None:
-        """Add the gap for the observations that were dropped last."""
+        """If observations are being dropped, queue their `RecordingGap` now, without waiting for one that fits."""
         if self._dropping_since_ns is not None:
             self._put_gap(self._dropping_until_ns)
 
@@ -178,7 +178,7 @@ class WriteQueue:
         return items
 
     def mark_written(self) -> None:
-        """Everything that was returned by `pop` is on the disk now."""
+        """Release the queue's room for all items that `pop` has returned. Call it once they are on the disk."""
         self._written_count, self._written_bytes = self._popped_count, self._popped_bytes
 
     def __bool__(self) -> bool:

@@ -117,7 +117,11 @@ def subject_of(event: Event) -> str:
 
 
 def types_worded_with(phrase: Sequence[str]) -> list[str]:
-    """Return the types whose sentence can have one of these tokens although their summary has not."""
+    """Return the event types that a search can match by a word that `change_text` adds to the event's summary.
+
+    Args:
+        phrase: Search tokens in lower case. A type is returned if any token begins one of its added words.
+    """
     return [
         event_type
         for event_type, words in _ADDED_WORDS.items()
@@ -126,7 +130,10 @@ def types_worded_with(phrase: Sequence[str]) -> list[str]:
 
 
 def change_sentence(event: Event) -> tuple[str, str]:
-    """Return the main part and the rest of an event's sentence. If the rest is "", the main part is a sentence."""
+    """Return `change_text` for the event's own subject, such as `("node1 became leader,", "term 5")`.
+
+    If the second part is "", the first part is made a sentence with a full stop.
+    """
     subject = subject_of(event)
     what, more = change_text(event, subject)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""

@@ -18,7 +18,12 @@ def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:
 
 
 def pad(stream: bytes, original_bytes: int) -> bytes:
-    """Return a complete zlib stream, with as many zeros after it as `MAX_RATIO` requires."""
+    """Append zero bytes to a zlib stream if needed, so that `decompress` does not reject it for exceeding `MAX_RATIO`.
+
+    Args:
+        stream: A complete zlib stream.
+        original_bytes: The size of the data before compression.
+    """
     return stream.ljust(original_bytes // MAX_RATIO + 1, b"\0")
 
 

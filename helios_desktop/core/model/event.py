@@ -58,6 +58,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
     retry_at_ns: int | None
 
     def summary(self, _event_type: str) -> str:
+        """Return the new phase in words, such as `retrying (attempt 2)`, followed by `reason` if there is one."""
         text = _PHASE_TEXTS.get(self.phase, self.phase.value)
         if self.phase is Phase.BACKOFF and self.attempt:
             text += f" (attempt {self.attempt})"
@@ -73,6 +74,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
         return self.detail if cause in self.detail.lower() else f"{cause} ({self.detail})"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `phase`, `cause`, `detail`, `attempt` and `retry_at` (RFC 3339 or None)."""
         return {
             "phase": self.phase.value,
             "cause": self.cause.value or None,
@@ -105,6 +107,7 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, event_type: str) -> str:
+        """Return a line like `no connection for 12.4 s`; for a `subscription` event, the topic turned off or on."""
         if event_type == "subscription" and self.topic is not None:
             return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
         length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
@@ -119,6 +122,7 @@ class Gap(Struct, frozen=True, gc=False):
         return f"{self.cause}{duration}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `reported_by`, `cause`, `topic`, `lost`, and `since` and `until` in RFC 3339."""
         return {
             "reported_by": self.observer,
             "cause": self.cause,
@@ -137,12 +141,14 @@ class LeaderChange(Struct, frozen=True, gc=False):
     term: int | None
 
     def summary(self, _event_type: str) -> str:
+        """Return `node1 → node2, term 5`, or `node2 is leader, term 5` if the old leader is the same or unknown."""
         is_same = self.old_leader is None or self.old_leader == self.new_leader
         return _with_term(
             f"{self.new_leader} is leader" if is_same else f"{self.old_leader} → {self.new_leader}", self.term
         )
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `old_leader`, `new_leader` and `term`; unknown values are None."""
         return {"old_leader": self.old_leader, "new_leader": self.new_leader, "term": self.term}
 
 
@@ -154,9 +160,11 @@ class LeaderLost(Struct, frozen=True, gc=False):
     reason: str
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `node1 lost leadership, term 5`, followed by the reason."""
         return _with_term(f"{self.leader} lost leadership", self.term) + f": {self.reason}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `leader` (the former leader's id), `term` and `reason`."""
         return {"leader": self.leader, "term": self.term, "reason": self.reason}
 
 
@@ -167,9 +175,11 @@ class TermChange(Struct, frozen=True, gc=False):
     new_term: int
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `term 4 → 5`."""
         return f"term {self.old_term} → {self.new_term}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `old_term` and `new_term`."""
         return {"old_term": self.old_term, "new_term": self.new_term}
 
 
@@ -182,6 +192,7 @@ class NodeReach(Struct, frozen=True, gc=False):
     is_stopped: bool = False
 
     def summary(self, event_type: str) -> str:
+        """Return a line like `node1 is unreachable`, worded for `event_type`, with the reason if there is one."""
         words = {
             "node_unreachable": "is unreachable",
             "node_reachable": "is reachable again",
@@ -191,6 +202,7 @@ class NodeReach(Struct, frozen=True, gc=False):
         return f"{self.node_id} {words.get(event_type, event_type)}" + (f": {self.reason}" if self.reason else "")
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, `reason` and `since` (RFC 3339 or None)."""
         return {
             "node_id": self.node_id,
             "reason": plain_numbers(self.reason),
@@ -206,10 +218,12 @@ class NodeRestarted(Struct, frozen=True, gc=False):
     new_uptime_ns: int
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `node1 restarted: up 3 s, before 2 h`."""
         uptime, before = age_text(self.new_uptime_ns), age_text(self.old_uptime_ns)
         return f"{self.node_id} restarted: up {uptime}, before {before}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, `old_uptime_s` and `new_uptime_s`."""
         return {
             "node_id": self.node_id,
             "old_uptime_s": self.old_uptime_ns / NS,
@@ -225,11 +239,13 @@ class NodeCrashed(Struct, frozen=True, gc=False):
     new_crashes: int
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `node1 started after a crash, 3 in total`."""
         count = self.new_crashes - self.old_crashes
         crashes = "a crash" if count == 1 else f"{count} crashes"
         return f"{self.node_id} started after {crashes}, {self.new_crashes} in total"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, and the counts `old_crashes` and `new_crashes`."""
         return {"node_id": self.node_id, "old_crashes": self.old_crashes, "new_crashes": self.new_crashes}
 
 
@@ -242,12 +258,14 @@ class ClusterReset(Struct, frozen=True, gc=False):
     new_commit_index: int
 
     def summary(self, _event_type: str) -> str:
+        """Return a warning that the cluster may have been replaced or restored, with both terms and commit indices."""
         return (
             f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}, "
             f"and the commit index from {self.old_commit_index} to {self.new_commit_index}"
         )
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `old_term`, `new_term`, `old_commit_index` and `new_commit_index`."""
         return msgspec.structs.asdict(self)
 
 
@@ -273,12 +291,14 @@ class LatencyRise(Struct, frozen=True, gc=False):
     is_end_seen: bool = False
 
     def summary(self, _event_type: str) -> str:
+        """Return a line with the peak and the usual latency while the rise lasts, and afterwards how the rise ended."""
         what = f"Latency of {self.rpc} on {self.node_id}"
         if self.until_ns is None:
             return f"{what} rose to {latency_text(self.peak_ms)} (usually {latency_text(two_digits(self.usual_ms))})"
         return f"{what} {'fell again' if self.is_end_seen else 'is no longer reported'}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, `rpc`, `peak_ms`, `usual_ms`, and `since` and `until` in RFC 3339."""
         return {
             "node_id": self.node_id,
             "rpc": self.rpc,
@@ -296,9 +316,11 @@ class MonitorSuspended(Struct, frozen=True, gc=False):
     until_ns: int
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `Helios Desktop was suspended for 12.4 s`."""
         return f"Helios Desktop was suspended for {duration_text(self.until_ns - self.since_ns)}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `since` and `until` in RFC 3339."""
         return {"since": timestamp_or_none(self.since_ns), "until": timestamp_or_none(self.until_ns)}
 
 
@@ -407,7 +429,10 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 
 
 def summary(event: Event) -> str:
-    """Return what happened, in at most `MAX_CHARACTERS`, without control characters and changes of direction."""
+    """Return the summary of the event's body, made safe by `one_line` and cut to `MAX_CHARACTERS`.
+
+    `(by this time)` is appended if `event.follows_gap`.
+    """
     text = event.body.summary(event.type)
     return one_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
@@ -424,7 +449,14 @@ def one_line(text: str, most: int = MAX_CHARACTERS) -> str:
 
 
 class RecordedObservation(Struct, frozen=True, gc=False):
-    """An observation, its events, and their numbers in the event log."""
+    """An observation with its events, as `ClusterProjection.apply` returns it.
+
+    Attributes:
+        observation: The observation that was applied.
+        events: The events that follow from the observation; can be empty.
+        numbers: The number of each event in the event log, in the same order. An event that completes a dropped event
+            has `NOT_KEPT` (-1).
+    """
 
     observation: Observation
     events: tuple[Event, ...]

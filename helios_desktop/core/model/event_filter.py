@@ -101,7 +101,10 @@ def phrases(text: str) -> Phrases:
 
 
 def matches_as_prefix(token: str) -> bool:
-    """Return whether the last token of a phrase may be the beginning of a longer one."""
+    """Return whether a search token at the end of a phrase also matches longer words that begin with the token.
+
+    A number, or a token shorter than `MIN_PREFIX_LENGTH`, only matches a whole word.
+    """
     return len(token) >= MIN_PREFIX_LENGTH and not token.isdigit()
 
 
@@ -162,7 +165,15 @@ class TextMatcher:
         return self._may_match(f"{row}\n{raw}") and self.matches_tokens(row, spaced_tokens(row) + spaced_tokens(raw))
 
     def matches_tokens(self, row: str, spaced: str) -> bool:
-        """Like `matches`, for a row whose `spaced_tokens` are known."""
+        """Return whether a row matches, like `matches`, but with tokens that the caller has already computed.
+
+        Args:
+            row: The row's `visible_text`, which is checked for the pattern and the hidden words.
+            spaced: `spaced_tokens(row) + spaced_tokens(raw)`, in which the filter's words are searched.
+
+        Raises:
+            PatternError: The pattern takes too long.
+        """
         if not all(any(phrase in spaced for phrase in alternatives) for alternatives in self._spaced):
             return False
         if any(phrase in spaced_tokens(row) for phrase in self._hidden):

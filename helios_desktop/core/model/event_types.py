@@ -56,7 +56,13 @@ class EventType(Struct, frozen=True):
 
 
 class Subscription(Struct, frozen=True):
-    """A topic as users see it: the name of its switch, and a few words about what it brings."""
+    """A topic as users see it.
+
+    Attributes:
+        topic: The topic in the protocol.
+        name: The label of the switch that turns the topic on or off.
+        contents: A few words about what the topic's messages contain.
+    """
 
     topic: Topic
     name: str
@@ -409,7 +415,10 @@ def explanation(event_type: str, node: str = "", at: str = "") -> str:
 
 
 def types_by_synonym(word: str, *, is_prefix: bool) -> list[str]:
-    """Return the names of the types that have this synonym, or one that begins with it."""
+    """Return the names of the event types that have `word`, in lower case, among their `EventType.synonyms`.
+
+    With `is_prefix`, a synonym that begins with `word` also counts.
+    """
     return [
         name
         for name, known in EVENT_TYPES.items()

@@ -120,7 +120,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """One word for a lost member. One that is known to be stopped is not merely unreachable."""
+        """The label of a lost member: `Stopped` if `is_stopped`, otherwise `Unreachable` or `Partitioned`."""
         return "Stopped" if self.is_stopped else self.reachability.value.capitalize()
 
 

@@ -63,7 +63,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the present reports show it. Only then is it described in the present tense."""
+        """Whether the outage has not ended, and current reports still show it. Only then is the present tense used."""
         return self.ended_ns is None and not self.may_be_over
 
     @property
@@ -73,7 +73,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_serious(self) -> bool:
-        """Whether it is proved to have lasted longer than an election, even if that was only found afterwards."""
+        """Whether the outage, open or ended, is proved and lasted at least 8 s, which is longer than an election."""
         return self.is_proved and self.shortest_ns >= _SERIOUS_NS
 
     @property
@@ -104,9 +104,10 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def weight(self) -> tuple[bool, int]:
-        """Orders outages. Only the range with the highest upper limit is sure to contain the longest duration.
+        """The sort key by which `max` finds the worst outage: (lasted at least `NOTICEABLE_S`, duration in ns).
 
-        But a pause that is only possible must not hide an outage that is certain.
+        The duration is `longest_ns` if known, else `shortest_ns`: only the range with the highest upper limit is sure
+        to contain the longest duration. The flag keeps a merely possible pause from hiding a certain outage.
         """
         return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
 
@@ -130,7 +131,11 @@ class Outage(Struct, frozen=True, gc=False):
         return [self.shortest_ns / NS, None if self.longest_ns is None else self.longest_ns / NS]
 
     def record(self) -> dict[str, object]:
-        """Return the JSON object. The outage lies between its two times."""
+        """Return a JSON object with `since`, `until`, `outage_s` (see `range_s`) and `proved`.
+
+        The times are the earliest possible start and the latest possible end in RFC 3339. `until` is None until the
+        outage has ended.
+        """
         return {
             "since": timestamp_or_none(self.began_ns[0]),
             "until": timestamp_or_none(self.ended_ns),
@@ -215,7 +220,7 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 
 class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """The time for which a rule has found the same about one member, or about the cluster if `node` is ""."""
+    """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster)."""
 
     cause: str
     node: str = ""
@@ -254,7 +259,7 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the trouble goes on, as far as is known."""
+        """Whether no report has shown the end yet, and the trouble was not already over when it was found."""
         return self.is_open and not self.is_past
 
 
@@ -293,7 +298,11 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def weight(self) -> tuple[bool, Severity, bool, int]:
-        """Orders faults: by whether they still need attention, by severity, by lasting damage, and by length."""
+        """The sort key by which `max` finds the most important fault.
+
+        The elements are: whether the fault lasts and is more than a notice; its severity; whether its damage is
+        permanent (`Ending.EXPIRED`); and its length in nanoseconds, or `-since_ns` while the fault lasts.
+        """
         is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
         return is_pressing, self.severity, self.ending is Ending.EXPIRED, (self.until_ns or 0) - self.since_ns
 
@@ -304,7 +313,10 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return f"probably {cause}" if self.is_probable else cause
 
     def record(self) -> dict[str, object]:
-        """Return the JSON object."""
+        """Return a JSON object with `node_id`, `cause`, `probable`, `detail`, and `since` and `until` in RFC 3339.
+
+        `node_id` is None for the cluster, and `until` is None while the fault lasts.
+        """
         return {
             "node_id": self.node or None,
             "cause": self.cause,
@@ -449,12 +461,20 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return len(self.outages) + self.unlisted_outages
 
     def lasted_until_ns(self, found_ns: int) -> int:
-        """Return when the incident was over, or else until when it lasted if its rules still fired at `found_ns`."""
+        """Return the time until which the incident is known to have lasted; never before `since_ns`.
+
+        Args:
+            found_ns: When the incident's rules last fired. If `over_ns` is None, this time is used instead, minus the
+                time for which the rules keep firing after a fault (`Span.lingers_ns`).
+        """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
 
     def cut_off(self, found_ns: int) -> Self:
-        """Return the incident as closed, for a recording that stopped at `found_ns`. What lasted has an unseen end."""
+        """Return a closed copy of the incident, for a recording that stopped at `found_ns`.
+
+        Faults that still lasted end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
+        """
         until_ns = self.lasted_until_ns(found_ns)
         faults = (
             fault if fault.until_ns else replace(fault, until_ns=max(fault.since_ns, until_ns), is_end_seen=False)
@@ -554,7 +574,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return what, outage.leaderless_effect + outage.for_text + among
 
     def record(self) -> dict[str, object]:
-        """Return the JSON object."""
+        """Return the incident as a JSON object, with times in RFC 3339 and None for missing values.
+
+        The keys are `id`, `node_ids`, `since`, `until`, `ending`, `planned`, `new_leader` and `votes`; `cause`,
+        `probable`, `detail` and `value` from `main`; `outage_s` and `outage_proved` from `outage`; and the lists
+        `faults` and `outages`, with the `record` of each.
+        """
         main, outage, votes, ending = self.main, self.outage, self.votes, self.ending
         return {
             "id": f"{self.subject}-{self.opened_ns // NS}",

@@ -29,7 +29,13 @@ class _OldIncident(Struct):
 
 
 def upgraded_incident(stored: object) -> object:
-    """Return the decoded JSON of an incident in the present layout. Raises `msgspec.ValidationError`."""
+    """Convert the decoded JSON of an incident from the old layout, which has the key `phrases`, to the current one.
+
+    Any other value is returned unchanged.
+
+    Raises:
+        msgspec.ValidationError: The old incident is invalid or too large.
+    """
     if not isinstance(stored, dict) or "phrases" not in stored:
         return stored
     old = msgspec.convert(stored, _OldIncident)

@@ -45,11 +45,14 @@ class Body(Struct, frozen=True, gc=False):
     """The `data` of a message. Recordings contain the names of the subclasses."""
 
     def summary(self, _event_type: str) -> str:
-        """Return one line of English for the timeline."""
+        """Return one line of English for the timeline. The argument is `Event.type`, which most bodies ignore."""
         raise NotImplementedError
 
     def record(self) -> dict[str, object] | None:
-        """Return the guide's keys with JSON values, None if the server did not report them."""
+        """Return the body as a JSON object with the protocol guide's keys; None for a message without a body.
+
+        A value that the server did not report is None.
+        """
         raise NotImplementedError
 
 
@@ -279,11 +282,13 @@ class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
         return parse_duration(self.total_uptime or "")
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `up 3 min 5 s, session 2, 4 h in total`, without the totals that were not reported."""
         sessions = "" if self.total_sessions is None else f", session {self.total_sessions}"
         total = "" if self.total_uptime is None else f", {_uptime_text(self.total_uptime)} in total"
         return f"up {_uptime_text(self.current_uptime)}{sessions}{total}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `current_uptime`, `total_uptime` (duration texts) and `total_sessions`."""
         return {
             "current_uptime": self.current_uptime,
             "total_sessions": self.total_sessions,
@@ -300,9 +305,11 @@ class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
     recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `uptime history, 3 events`."""
         return f"uptime history, {plural(len(self.events), 'event')}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `events`, has the number of events."""
         return {"events": len(self.events)}
 
 
@@ -364,6 +371,7 @@ class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
     statistics: SnapshotStatistics | None = None
 
     def summary(self, _event_type: str) -> str:
+        """Return `snapshot up to index 120` with the term, size and duration if known, or `no snapshot yet`."""
         if self.index is None:
             return "no snapshot yet"
         parts = [f"snapshot up to index {self.index}"]
@@ -376,6 +384,7 @@ class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
         return ", ".join(parts)
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `index`, `term`, `size_bytes` and `duration_ms`; unknown values are None."""
         return {
             "index": self.index,
             "term": self.term,
@@ -503,6 +512,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
         return tuple(sorted(peers, key=lambda peer: peer.id)) if peers else ()
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `Follower, term 5, commit 120, leader node1, 2 peers`, without the unknown parts."""
         parts = [self.state or "state unknown"]
         if self.term is not None:
             parts.append(f"term {self.term}")
@@ -518,6 +528,10 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
         return ", ".join(parts)
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
+
+        `leader` is an id, and `peers` is a sorted list of ids. Unknown values are None.
+        """
         return {
             "node_id": self.node_id,
             "state": self.state,
@@ -537,10 +551,12 @@ class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
     term: BoundedInt
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `Candidate → Leader, term 5`, with `unknown` for a missing role."""
         term = f", term {self.term}" if self.term else ""
         return f"{self.old_state or 'unknown'} → {self.new_state or 'unknown'}{term}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `old_state`, `new_state` and `term`. An unknown old state or term is None."""
         return {"old_state": self.old_state or None, "new_state": self.new_state, "term": self.term or None}
 
 
@@ -555,9 +571,11 @@ class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
     address: Text | None = None
 
     def summary(self, _event_type: str) -> str:
+        """Return a line like `node4 added`, followed by the address in parentheses if it is known."""
         return f"{self.peer_id} {self.event_type}" + (f" ({self.peer_address})" if self.peer_address else "")
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `event_type`, `peer_id` and `peer_address` (None if unknown)."""
         return {"event_type": self.event_type, "peer_id": self.peer_id, "peer_address": self.peer_address or None}
 
 
@@ -578,6 +596,7 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
     health_summary: HealthSummary | None = None
 
     def summary(self, _event_type: str) -> str:
+        """Return one line with the `Stats.summary` per kind of RPC, or else per peer, or `no latency reported`."""
         by_name = self.aggregated or {
             name: stats
             for name, peer in sorted((self.peers or {}).items(), key=lambda item: name_order(item[0]))
@@ -586,6 +605,10 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
         return "; ".join(f"{name} {stats.summary()}" for name, stats in by_name.items()) or "no latency reported"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `aggregated`, has the statistics by kind of RPC, or None.
+
+        Each kind has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`.
+        """
         if self.aggregated is None:
             return {"aggregated": None}
         keys = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
@@ -603,6 +626,7 @@ class CustomMetrics(Body, frozen=True, gc=False):
     removed: tuple[str, ...] = ()
 
     def summary(self, _event_type: str) -> str:
+        """Return up to four metrics with values, a count of the rest, and up to four removed names; or `no metrics`."""
         shown = [metric.summary(name) for name, metric in list(self.metrics.items())[:4]]
         if len(self.metrics) > len(shown):
             shown.append(f"{len(self.metrics) - len(shown)} more")
@@ -610,6 +634,7 @@ class CustomMetrics(Body, frozen=True, gc=False):
         return ", ".join(shown) or "no metrics"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object that maps each metric's name to its `type`, `help` and `value`."""
         return {
             name: {"type": metric.type, "help": metric.help, "value": metric.value}
             for name, metric in self.metrics.items()
@@ -631,9 +656,11 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     node_stopped: bool = False
 
     def summary(self, _event_type: str) -> str:
+        """Return the server's `error` text, or `error without a message` if the text is empty."""
         return self.error or "error without a message"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `error`, has the server's text."""
         return {"error": self.error}
 
 
@@ -641,6 +668,7 @@ class Pong(Body, frozen=True, gc=False):
     """The response to a JSON ping. It has no body."""
 
     def summary(self, _event_type: str) -> str:
+        """Return `pong`."""
         return "pong"
 
     def record(self) -> None:
@@ -653,6 +681,7 @@ class Unknown(Body, frozen=True, gc=False):
     raw: str
 
     def summary(self, _event_type: str) -> str:
+        """Return the raw text of the message, which is not sanitized for display."""
         return self.raw
 
     def record(self) -> Any:
@@ -671,9 +700,11 @@ class Malformed(Body, frozen=True, gc=False):
     raw: str
 
     def summary(self, _event_type: str) -> str:
+        """Return why decoding failed, a colon, and the raw text, which is not sanitized for display."""
         return f"{self.reason}: {self.raw}"
 
     def record(self) -> dict[str, object]:
+        """Return a JSON object with `reason` (why decoding failed) and `raw` (the received text)."""
         return {"reason": self.reason, "raw": self.raw}
 
 

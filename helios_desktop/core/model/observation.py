@@ -271,13 +271,13 @@ class ClockChange(Struct, frozen=True, gc=False):
     by_ns: int
 
     def summary(self, _event_type: str) -> str:
-        """Return a summary of one line, in English, like the bodies of events."""
+        """Return a line like `this machine's clock was set back by 14 s`."""
         seconds = round(abs(self.by_ns) / NS)
         direction = "forward" if self.by_ns > 0 else "back"
         return f"this machine's clock was set {direction} by {age_text(seconds * NS)}"
 
     def record(self) -> dict[str, object]:
-        """Return the JSON object, like the bodies of events."""
+        """Return a JSON object whose only key, `by_s`, has the correction in seconds; negative for a clock set back."""
         return {"by_s": round(self.by_ns / NS, 3)}
 
 

@@ -58,7 +58,7 @@ _ROLES: Final = {role.value: role for role in Role}
 
 
 def role_of(name: str | None) -> Role:
-    """Return the role with this name, in any case."""
+    """Return the role with this name, ignoring case; `Role.UNKNOWN` for None or any other name."""
     return _ROLES.get((name or "").lower(), Role.UNKNOWN)
 
 
@@ -373,7 +373,10 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Usage(Struct, frozen=True, gc=False, array_like=True):
-    """The revision of a member, and the fields of a `Measurement` that are also needed for longer."""
+    """One sample of `MemberReport.trend`, which is kept for longer than a whole `Measurement`.
+
+    `revision` is as in `MemberStatus`, and the other fields are as in `Measurement`. None means unknown.
+    """
 
     revision: int | None
     at_ns: int
@@ -427,7 +430,13 @@ class DataHash(Struct, frozen=True, gc=False):
 
 
 class Restart(Struct, frozen=True, gc=False):
-    """The process was started again, later than `after_ns`. The uptimes are those before and after, if known."""
+    """A restart of a member's process.
+
+    Attributes:
+        after_ns: The restart happened later than this time, in nanoseconds since the Unix epoch.
+        old_uptime_ns: The uptime before the restart; None if unknown.
+        new_uptime_ns: The uptime after the restart; None if unknown.
+    """
 
     after_ns: int
     old_uptime_ns: int | None = None
@@ -541,7 +550,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 
     @property
     def present_term(self) -> int | None:
-        """The value of `term`."""
+        """The latest reported Raft term; None before the first, or after a role change that did not name its term."""
         return None if self.term is None else self.term.value
 
     @property

@@ -84,7 +84,7 @@ class Clock:
         self.shift_ns = self.min_time_ns = 0
 
     def now_ns(self) -> int:
-        """Return the time by this machine's clock, as of the last tick."""
+        """Return the current time in epoch nanoseconds: the steady clock plus `shift_ns`."""
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:

@@ -99,7 +99,11 @@ class ClusterCheck:
             self._on_change()
 
     async def run(self) -> None:
-        """Test all servers at once. A login goes to one at a time until it is accepted, and to none once refused."""
+        """Test all servers concurrently, and fill `results`. If the test `is_ready` then, also set `state`.
+
+        To avoid locking the account, a password goes to one server at a time until a server accepts it. After a
+        refusal, the remaining servers are not tested.
+        """
         is_proven = not self.config.credentials.has_login
         async with asyncio.TaskGroup() as group:
             for address in self.config.addresses:
@@ -140,7 +144,10 @@ class ClusterCheck:
 
 
 def responding_members(state: ClusterState) -> dict[str, str]:
-    """Return the version of each member that has sent a status itself; "" if it names none."""
+    """Return the software version by member name, "" if unknown.
+
+    Only members that have sent a status themselves, and are not known to have stopped, are included.
+    """
     reports = (observer.report for observer in state.observers.values())
     return {
         report.node: report.status.value.version

@@ -31,7 +31,7 @@ class ClusterSource(Protocol):
 
     @property
     def series(self) -> SeriesStore:
-        """Return the data of the graphs."""
+        """Return the time series in memory, from which the graphs are drawn."""
 
     @property
     def recording_path(self) -> Path | None:

@@ -97,7 +97,7 @@ async def prepare_steps(
 
 
 async def try_address(address: Address) -> Verdict:
-    """Resolve the host name, and open a connection."""
+    """Check that the host resolves and accepts a connection, which is closed again. Skipped if there is a proxy."""
     try:
         if (proxy := proxy_of(address)) is not None:
             return skipped(
@@ -201,7 +201,7 @@ class WatchedSession:
         return session
 
     async def wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
-        """Wait until a condition holds. Return False on timeout."""
+        """Wait until `holds()` is true, testing it after each change of the session. Return False on timeout."""
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while not holds():
@@ -285,7 +285,7 @@ class GatewayChecks:
         return failed(session.failure or Failure(cause, session.last_error))
 
     async def try_protocol(self) -> Verdict:
-        """Name the protocol, which the structure of the status has shown."""
+        """Return a successful verdict that names the kind of gateway. Call it after `try_status`."""
         capabilities = self._session.observer.capabilities
         if not capabilities.pushes_changes:
             return ok("Helios gateway; some data is polled over REST.")
@@ -294,7 +294,7 @@ class GatewayChecks:
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> Verdict:
-        """Compare the clocks by the first pong."""
+        """Wait for the first pong, and report the clock skew. Warn if it is unknown or above `MAX_CLOCK_SKEW_MS`."""
         await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
         observer = self._session.observer
         if observer.traffic.rtt_ns is None:
@@ -309,7 +309,7 @@ class GatewayChecks:
         return note(text, "Synchronise both clocks with NTP, or expect times to differ.")
 
     async def try_message_types(self) -> Verdict:
-        """Count the messages by type."""
+        """Wait `watch_s` seconds, and report how many messages of each type arrived. Warn if the connection fails."""
         session = self._session
         if self._watch_s <= 0:
             return skipped("Skipped: messages are not counted.")
@@ -368,7 +368,7 @@ class MemberChecks:
         return note(text, " ".join(problems)) if problems else ok(text)
 
     async def try_members(self) -> Verdict:
-        """Show the member list that came with the first status."""
+        """Return a verdict that lists the members; a warning if the server sent no list. Call it after `try_status`."""
         report = self._session.observer.report
         if report.members is None:
             text = f"{report.node} is a learner, and does not know the other members."
@@ -378,7 +378,7 @@ class MemberChecks:
         return ok(f"{text} This check does not show whether the others are up." if len(members) > 1 else text)
 
     async def try_metrics(self) -> Verdict:
-        """Wait for the first metrics."""
+        """Wait up to `METRICS_WITHIN_S` for the member's first metrics. If none arrive, the verdict is a warning."""
         session = self._session
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")

@@ -54,10 +54,10 @@ class FeedOwner(Protocol):
         """The data of the graphs."""
 
     def apply(self, *observations: Observation) -> None:
-        """Fold and record observations."""
+        """Apply observations to the state in order, record them, and call the monitor's listeners."""
 
     def fail(self, error: Exception) -> None:
-        """Stop with an error."""
+        """Make the monitor's `run` fail with this error. If `run` is not running, the error is raised here."""
 
     def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: int) -> None:
         """Continue with another state, in a new run of the recording.
@@ -69,7 +69,7 @@ class FeedOwner(Protocol):
         """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Adopt the state of a gateway."""
+        """Replace the monitor's state and series with those from a relaying gateway's checkpoint, in a new run."""
 
     def fetch_missing_history(self) -> None:
         """Start fetching what the relaying gateway recorded before its checkpoint, if that is due."""
@@ -93,13 +93,19 @@ class DirectFeed:
             asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Hand over to a `RelayedFeed` at a checkpoint. Observations mean nothing without one."""
+        """Handle a result of `read_relayed`: a checkpoint switches the monitor to a `RelayedFeed`.
+
+        Observations are ignored, because they mean nothing without a checkpoint.
+        """
         if isinstance(message, Checkpoint):
             self._flush()
             _continue_from(message, self._owner)
 
     def prepare_tick(self) -> bool:
-        """Adopt a correction of this machine's clock, and return True: the monitor makes its own ticks."""
+        """Adopt a correction of this machine's clock, and return True: the monitor makes its own ticks.
+
+        Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all times, and begins a new run.
+        """
         clock, owner = self._owner.clock, self._owner
         now_ns = clock.now_ns()
         by_ns = clock.wall_ns() - now_ns  # sleep is no correction: the steady clock counts it too
@@ -160,7 +166,10 @@ class RelayedFeed:
             owner.apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Apply a message of the gateway."""
+        """Handle a result of `read_relayed`: apply observations, or replace the monitor's state with a checkpoint.
+
+        While `is_cut_off`, nothing is applied until a checkpoint and then observations have arrived.
+        """
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:
             # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.

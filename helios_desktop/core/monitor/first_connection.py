@@ -38,7 +38,7 @@ _WRONG_ADDRESS_CAUSES: Final = frozenset(
 
 
 class FailureKind(IntEnum):
-    """Why there is no connection. The first is the one that the user can do most about."""
+    """Why there is no connection. The lower the value, the more the user can do about the failure."""
 
     CREDENTIALS_REFUSED = auto()
     NOT_ADMIN = auto()
@@ -113,7 +113,10 @@ class FirstConnection:
         self.outage: ConnectionFailure | None = None
 
     def update(self, state: ClusterState, events: Iterable[Event]) -> None:
-        """Apply the state after an observation, and its events. Regular ticks are needed for the timeouts."""
+        """Update `is_established`, `failure` and `outage` from the state after an observation, and its events.
+
+        Call it for ticks too, which drive the timeouts. It does nothing once `is_established` or `failure` is set.
+        """
         if self.is_established or self.failure is not None:
             return
         self._state = state
@@ -193,7 +196,7 @@ class FirstConnection:
 
 
 def failure_message(observer: ObserverState) -> FailureMessage:
-    """Return why a connection has failed, without the address, with which each line begins anyway."""
+    """Return the user's message about an observer's failed connection. The caller adds the server's address."""
     detail = printable(observer.connection.detail).removeprefix(f"{observer.name}: ")
     return explain(observer.connection.cause, detail, observer.server, observer.connection.diagnosis)
 

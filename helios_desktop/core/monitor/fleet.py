@@ -51,7 +51,7 @@ class OpenCluster:
 
     @property
     def key(self) -> ClusterKey:
-        """Which cluster this is, with all places that its history knows."""
+        """The cluster's identity, including the server addresses at which its journal has seen the cluster before."""
         return key_of(replace(self.config, earlier_places=self.shown_config.earlier_places))
 
     @property
@@ -145,7 +145,7 @@ class Fleet:
         return opened
 
     def add(self, opened: OpenCluster) -> None:
-        """List a cluster whose monitor the caller runs and stops."""
+        """Add a cluster to `opened`, and call the listeners. The caller runs and stops the cluster's monitor."""
         self._opened[opened] = None
         self._notify()
 

@@ -123,7 +123,10 @@ class MemberSessions:
         return {name: session for name, session in self.by_name.items() if isinstance(session, GatewaySession)}
 
     def start(self, group: asyncio.TaskGroup) -> None:
-        """Run the missing sessions of the configuration in `group`, and later ones until `start_no_more`."""
+        """Start a session for each configured server that has none, as a task of `group`.
+
+        Sessions that are started later also run in `group`, until `start_no_more` is called.
+        """
         self._group = group
         if self._owner.config.follows_members:
             for member in self._owner.config.first_members:
@@ -160,7 +163,10 @@ class MemberSessions:
                 self.by_name[name].skip_backoff()
 
     def on_connection(self, observation: Observation) -> Observation:
-        """Note a change of a session's connection. Return it with the time of the next attempt, if there is one."""
+        """Schedule a retry if a connection change is a rejection, and return the observation to apply in its place.
+
+        Call it for each observation of a connection change. A rejection that will be retried becomes a backoff.
+        """
         name = observation.observer
         change = self._retries.on_change(name, connection_change(observation), self._steady_ns())
         return connection_observation(name, observation.epoch, observation.received_ns, change)
@@ -194,14 +200,21 @@ class MemberSessions:
                 self._start_session(self._group, name, address, node)
 
     def fail(self, observation: Observation, error: Exception) -> bool:
-        """Restart the session whose observation has raised `error`. Return False if no own session made it."""
+        """Restart the session that made `observation`, because applying the observation raised `error`.
+
+        Returns:
+            False if the observation was relayed or belongs to no session. The caller must then handle the error.
+        """
         end = None if self._owner.is_relayed else self._session_ends.get(observation.observer)
         if end is not None and not end.done():
             end.set_result(error)
         return end is not None
 
     def spend(self, applied: Sequence[RecordedObservation]) -> None:
-        """Count what was added to the journal, and end each session that has exceeded its allowance."""
+        """Charge the journal bytes of newly applied observations to their sessions. Call it after each batch.
+
+        A session that exceeds its `Allowance` of bytes per minute is ended.
+        """
         now_ns = self._steady_ns()
         relay = next(iter(self.by_name), None) if self._owner.is_relayed else None
         for observer, size in journal_bytes(applied).items():
@@ -294,7 +307,10 @@ class MemberSessions:
         return self._owner.config.follows_members or (is_one_gateway and self._owner.state.is_simulated)
 
     def follow_members(self) -> None:
-        """Start a session for each new member of the cluster, and stop those of removed members."""
+        """Start a session per new member through the configured gateway, and stop the sessions of removed members.
+
+        Call it when `state.nodes` has changed. It does nothing unless one gateway serves all members with `?node=`.
+        """
         members = self._owner.state.nodes.keys()
         if not members or self._group is None or not self._follows_members:
             return
@@ -339,9 +355,13 @@ class MemberSessions:
         return observer.is_down or observer.node not in {None, self._discovered[name]}
 
     def recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
-        """Update the known members, and open sessions with those from before this start if all addresses have failed.
+        """Connect to the members remembered from earlier runs, once, if all configured addresses are down.
 
-        An address that responds decides which cluster this is, since it can be another one by now.
+        A configured address that responds decides which cluster this is, since it can lead to another cluster by now.
+
+        Args:
+            known: The remembered members.
+            observations: The batch that was just applied. If it has a tick, `known` is updated from the state.
         """
         if any(observation.kind is Kind.TICK for observation in observations):
             known.update(self._owner.state)
@@ -369,7 +389,7 @@ class MemberSessions:
                 self.stop(name)
 
     def poll(self, now_ns: int) -> None:
-        """Let each session request the data that its gateway does not push."""
+        """Set each gateway session's polling to `messages_to_poll`. Call it with `Monitor.now_ns` at each tick."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
             # Finding that a session lacks a protocol is slow, and this runs at each tick.

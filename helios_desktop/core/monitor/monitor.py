@@ -177,7 +177,7 @@ class Monitor:
 
     @property
     def series(self) -> SeriesStore:
-        """Return the data of the graphs."""
+        """Return the time series in memory, from which the graphs are drawn. See also `listen_to_jumps`."""
         return self._projection.series
 
     @property
@@ -196,7 +196,7 @@ class Monitor:
         return self._known is not None and bool(self._known.addresses())
 
     def checkpoint(self) -> Checkpoint:
-        """Return the current state and series."""
+        """Encode the current state and all samples in memory as a checkpoint. Nothing is written to the journal."""
         return checkpoint_of(self._projection, {})
 
     async def run_past(self) -> None:
@@ -387,7 +387,10 @@ class Monitor:
         return applied
 
     def apply(self, *observations: Observation) -> None:
-        """Fold and record observations, and pass them to the listeners."""
+        """Apply observations to the state in order, record them, and call the listeners for each observation.
+
+        An exception from recording or from a listener is passed to `fail`.
+        """
         if not observations or self._has_ended:
             return
         projection, before = self._projection, self.state
@@ -427,7 +430,10 @@ class Monitor:
     # Another state
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Adopt the state of a gateway, and leave room in the journal for what it has recorded before."""
+        """Replace the state and the series with those from a relaying gateway's checkpoint, in a new run.
+
+        If the monitor has `fetch_history`, the journal gets a gap before that run for `fetch_missing_history` to fill.
+        """
         if self._ends_at(self.state, state):
             return
         if self._history_fetcher is None:
@@ -438,7 +444,10 @@ class Monitor:
         self._projection.is_restored = True
 
     def fetch_missing_history(self) -> None:
-        """Fetch what the gateway has recorded, once, as soon as the journal has the run that follows it."""
+        """Start a background download of the gateway's history from before the last `continue_from`.
+
+        Call it repeatedly: it does nothing until the new run is on the disk, and starts only one download per run.
+        """
         if not self._unfetched_ns:
             return
         recording, is_busy = self.recording, self._fetching is not None and not self._fetching.done()

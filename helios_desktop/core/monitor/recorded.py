@@ -38,7 +38,7 @@ from helios_desktop.core.system.version import program_version
 
 
 def describe_run(config: ClusterConfig, now_ns: int) -> RunInfo:
-    """Return the description of a recording session that starts now, or with its past."""
+    """Return the `RunInfo` for a `JournalAppender`. The run starts at `now_ns`, or where `config.past` begins."""
     about = _names(config) | {"remarks": "\n".join(config.remarks)}
     return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
 
@@ -212,7 +212,7 @@ def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
 
 
 def remove_old_demos(folder: Path) -> None:
-    """Delete the journals of earlier demo clusters, except the last ones and those with notes."""
+    """Delete the demo journals in `folder`, except the newest `KEPT_DEMOS` and any that have notes or are in use."""
     with suppress(OSError):
         paths = sorted(folder.glob(f"{DEMO}*{SUFFIX}"), key=lambda path: path.stat().st_mtime, reverse=True)
         for path in paths[KEPT_DEMOS:]:

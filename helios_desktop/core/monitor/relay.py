@@ -32,7 +32,7 @@ _MAX_LABEL: Final = 16
 
 
 def fold_version_of(protocol: str) -> int:
-    """Return the version of the fold that a subprotocol names; 0 if it is not one for observations."""
+    """Return the `FOLD_VERSION` in the name of a WebSocket subprotocol; 0 if it is not a relay subprotocol."""
     match = _ANY_PROTOCOL.fullmatch(protocol)
     return 0 if match is None else int(match[1])
 

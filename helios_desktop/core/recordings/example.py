@@ -18,7 +18,12 @@ from helios_desktop.core.recordings.importing import write_run
 
 
 def write_example(path: Path) -> Incident:
-    """Write the recording to a new file, and return its incident. Raises OSError and `sqlite3.Error`."""
+    """Write the bundled example recording (etcd with a slow disk) to a new file, and return its incident.
+
+    Raises:
+        OSError: The file cannot be created.
+        sqlite3.Error: The file cannot be written.
+    """
     data = lzma.decompress((files("helios_resources") / "example.json.xz").read_bytes())
     observations = msgspec.json.decode(data, type=list[Observation])
     meta = {"cluster": "Example: etcd with a slow disk"}

@@ -27,13 +27,13 @@ class ProjectionWriter:
         """The samples before this time are in a checkpoint."""
 
     def record(self, observations: Sequence[RecordedObservation]) -> None:
-        """Record what the projection has just applied."""
+        """Queue the observations that the projection has just applied for writing, and a checkpoint if one is due."""
         self.appender.record(*observations)
         if self.appender.wants_checkpoint:
             self.put_checkpoint()
 
     def put_checkpoint(self) -> None:
-        """Record the current state and series."""
+        """Queue a checkpoint with the projection's current state and the samples since the previous checkpoint."""
         self.appender.put_checkpoint(checkpoint_of(self._projection, self._recorded))
         self._recorded, self.checkpoint_ns = versions(self._projection.series), self._projection.state.now_ns
 

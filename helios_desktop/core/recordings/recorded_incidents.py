@@ -38,7 +38,12 @@ def read_incident_rows(path: Path, wanted: EventFilter, limit: int, *, is_latest
 
 
 def read_final_rows(reader: JournalReader, events: Iterable[Event]) -> list[IncidentRow]:
-    """Return the rows of the incidents that these events leave open, from the last states of their runs."""
+    """Return the final rows of incidents that `events` do not resolve, from the last state of their runs.
+
+    Args:
+        reader: The open recording.
+        events: Events of that recording, oldest first. Only events about incidents are used.
+    """
     last = {event.body.key: event for event in events if isinstance(event.body, Incident)}
     unended_ns = [event.at_ns for event in last.values() if event.type != "incident_resolved"]
     runs, rows = reader.runs(), list[IncidentRow]()

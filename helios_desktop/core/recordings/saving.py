@@ -211,7 +211,7 @@ def _empty(source: Path, *, has_bounds: bool) -> str:
 
 
 def all_slices(reader: JournalReader) -> list[TimeSlice]:
-    """Return all slices of a recording. Raises `RecordingError` if it is damaged."""
+    """Return one slice per run that has observations, covering the whole run. Raises `RecordingError` on damage."""
     with reading(reader.path):
         return time_slices(reader, Within())
 

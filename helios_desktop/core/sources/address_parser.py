@@ -82,9 +82,6 @@ def split_addresses(text: str) -> tuple[str, ...]:
 def parse_addresses(text: str) -> tuple[Address, ...]:
     """Parse the addresses of a cluster's servers, and return them in the same order.
 
-    If there are several, the message contains its number. In `ssh://admin@one:2222,two`, the user and the port also
-    apply to a host without its own.
-
     Args:
         text: One or more addresses for `parse_address`, separated by commas or whitespace. In
             `ssh://admin@one:2222,two`, the scheme, the user and the port also apply to a host without its own.

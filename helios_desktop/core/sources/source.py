@@ -139,7 +139,7 @@ class GatewaySession(SourceSession, Protocol):
 
 @dataclass(frozen=True)
 class DataPosition:
-    """The latest revision of a server's data, and its indices just after that; 0 if it does not report them."""
+    """A server's latest data revision, and its Raft indices just after that revision (0 if not reported)."""
 
     revision: int
     commit_index: int

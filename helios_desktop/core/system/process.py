@@ -50,7 +50,10 @@ GC_THRESHOLD: Final = 20_000
 
 
 def tune() -> None:
-    """Adjust the interpreter to this program, and keep macOS from delaying its timers in the background (App Nap)."""
+    """Set Python's thread switch interval and garbage collection threshold. Call it once, at the start.
+
+    On macOS, this also disables App Nap, which would delay timers while the program is in the background.
+    """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.set_threshold(GC_THRESHOLD, 10, 10)
     if sys.platform == "darwin":

@@ -37,7 +37,11 @@ class _StandardError(io.FileIO):
 
 
 def prepare_streams() -> None:
-    """Make sure that there are standard streams, and that an error in writing to stderr ends nothing."""
+    """Prepare `sys.stdout` and `sys.stderr`. Call it once, before anything is printed.
+
+    A missing stream is replaced by the null device, `adapt_windows_streams` is applied, and errors in writing to stderr
+    are ignored from then on (except on a Windows console).
+    """
     # A shell can start the program with closed streams (`>&-`).
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:
@@ -70,7 +74,11 @@ def is_in_background(descriptor: int) -> bool:
 
 
 def escaped(text: str) -> str:
-    """Return the text for a terminal or a pipe: with `escaped_controls`, and with numbers that `grep` finds."""
+    """Return untrusted text in a form that is safe for a terminal or a pipe.
+
+    Control characters other than line ends and tabs become JSON escapes (see `escaped_controls`). Numbers lose their
+    typographic formatting (see `plain_numbers`), so that `grep` finds them.
+    """
     return escaped_controls(plain_numbers(text))
 
 
@@ -105,7 +113,10 @@ class EscapingStream:
 
 
 def unescaped(stream: TextIO) -> TextIO:
-    """Return the original stream, for text that is already safe and has colours, or that must not be changed."""
+    """Return the stream that an `EscapingStream` wraps, or any other stream itself.
+
+    Use it for text that is already safe and has colours, or that must not be changed.
+    """
     return stream.stream if isinstance(stream, EscapingStream) else stream
 
 
@@ -122,5 +133,5 @@ def escaped_output() -> Iterator[None]:
 
 
 def printable(text: str) -> str:
-    """Return the text on one line, without characters that could control a terminal."""
+    """Return the text with a space for each unprintable character, including line ends, and stripped at both ends."""
     return "".join(character if character.isprintable() else " " for character in text).strip()

@@ -15,9 +15,12 @@ _MAX_LATE_STEP_S: Final = 1.0
 
 @asynccontextmanager
 async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
-    """Like `asyncio.timeout`, but it takes about ten times as long while the event loop is late.
+    """Like `asyncio.timeout`, but time during which the event loop is overloaded counts at most a tenth.
 
     The response may then be waiting in the socket. Giving up would cost a new connection, and add to the load.
+
+    Raises:
+        TimeoutError: The time is up, and the `async with` block was cancelled.
     """
     loop = asyncio.get_running_loop()
     timer: asyncio.TimerHandle

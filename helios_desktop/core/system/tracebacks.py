@@ -26,7 +26,10 @@ def error_identity(error: BaseException) -> str:
 
 
 def error_kind(error: BaseException) -> str:
-    """Return the type of the error, with an errno or a missing name, which come from code and not from data."""
+    """Return the error's class name with its errno or missing identifier, if any, such as `OSError ENOSPC`.
+
+    The result is safe to log, because it contains nothing from the error's message.
+    """
     name = type(error).__name__
     match error:
         case OSError(errno=int(number)):

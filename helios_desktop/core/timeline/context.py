@@ -171,7 +171,7 @@ class Context:
             self._settled_for = None
 
     def rows(self, live: ClusterState | None, now_ns: int) -> list[Row]:
-        """Return the rows, in no order. Unless something has changed, only those that last are made again.
+        """Return the rows, in no order. Unless something has changed, only the ongoing rows are built again.
 
         Args:
             live: The current state of a live cluster; None for a file.

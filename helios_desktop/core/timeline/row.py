@@ -31,7 +31,7 @@ class RowKind(StrEnum):
 
     @property
     def label(self) -> str:
-        """Its name for people, in lower case."""
+        """The kind's name for the user, in lower case."""
         return "minor events" if self is RowKind.STEPS else self.value
 
 
@@ -115,12 +115,12 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def is_election(self) -> bool:
-        """Whether it is the one row that says who won an election."""
+        """Whether this row names the winner of an election. Of an election's rows, only one does."""
         return self.is_new_leader and self.kind is RowKind.ELECTIONS
 
     @property
     def until_ns(self) -> int:
-        """Until when it lasted at least; `at_ns` for a moment."""
+        """The earliest possible end, in epoch nanoseconds; `at_ns` if the row has no duration."""
         return self.at_ns + (self.duration_ns or 0)
 
     @property
@@ -129,7 +129,7 @@ class Row(Struct, frozen=True, kw_only=True):
         return self.at_ns, -1 if self.event is None else self.event, self.key
 
     def overlaps(self, chosen: EventFilter) -> bool:
-        """Return whether a part of it is in the time range of the filter."""
+        """Return whether any part of the row's time is in the time range of the filter."""
         return (chosen.until_ns is None or self.at_ns < chosen.until_ns) and (
             chosen.since_ns is None or self.is_lasting or self.until_ns >= chosen.since_ns
         )

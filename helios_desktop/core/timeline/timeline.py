@@ -245,7 +245,10 @@ class Timeline:
         return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, chosen)
 
     def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
-        """Yield all rows, oldest first, each with its event if it has one. Make no other call meanwhile."""
+        """Yield (row, its event or None) for each row that the query selects, oldest first.
+
+        Call no other method of this timeline until the iteration has ended.
+        """
         listed = heapq.merge(*self._listed(query, query.filter, is_backwards=False), key=attrgetter("position"))
         pairs = ((row, None if row.event is None else self.event(row.event)) for row in listed)
         periodic = self._periodic_rows(query, query.filter, is_backwards=False)

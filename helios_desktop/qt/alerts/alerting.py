@@ -89,7 +89,7 @@ class Alerting(QObject):
         return tuple(cluster.entry(alert) for cluster in self._clusters.values() for alert in cluster.alerting.all)
 
     def deliver(self, tasks: Tasks) -> None:
-        """From now on, also send the alerts to the webhook and the command."""
+        """From now on, also send alerts to the webhook and the command in the settings. `tasks` runs the sending."""
         self._tasks = tasks
         self._on_fleet_changed()
 

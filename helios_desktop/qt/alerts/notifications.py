@@ -152,7 +152,7 @@ class DesktopNotifications:
         self._tasks.start(self._connect())
 
     def find(self, key: Any) -> ClusterAlert | None:
-        """Return the alert of the last notification with this key."""
+        """Return the alert behind a notification's `key`, as passed to the service or the fallback; None if unknown."""
         return self._shown.get(key)
 
     async def close(self) -> None:

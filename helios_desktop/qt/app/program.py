@@ -93,7 +93,10 @@ class Program:
             await asyncio.sleep(_RETENTION_INTERVAL_S)
 
     def asking(self, config: ClusterConfig) -> ClusterConfig:
-        """Return `config` with its `ask` function from `ask_for`; unchanged if `ask_for` is None."""
+        """Return a copy of `config` whose connections can ask the user, for example for an SSH password.
+
+        The copy's `ask` function comes from `ask_for`. If `ask_for` is None, `config` is returned unchanged.
+        """
         return config if self.ask_for is None else replace(config, ask=self.ask_for(config))
 
     async def _watch(self, config: ClusterConfig, show: OnMonitor, on_message: OnMessage) -> None:

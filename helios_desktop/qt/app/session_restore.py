@@ -91,9 +91,12 @@ class SessionRestore:
         self._changed = asyncio.Event()
 
     async def run(self, show_error: Callable[[str], None], *, restores: bool) -> None:
-        """Restore the last session if `restores`, and save this one until cancelled.
+        """Save the list of open clusters to the session file whenever it changes, until cancelled.
 
-        Without `restores`, the last session stays until a cluster is opened: a look at a recording does not end it.
+        Args:
+            show_error: Shows the user why the last session could not be restored.
+            restores: Also open the clusters of the last session. If False, the file is not changed until a cluster is
+                opened, so that viewing a recording does not erase the last session.
         """
         if not restores:
             await self._wait_for_cluster()

@@ -55,7 +55,7 @@ class ClusterMenu:
         """The number of new incidents per cluster."""
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions that show a page of clusters."""
+        """Return the actions *All clusters* and *Manage saved clusters*."""
         return (
             Action(
                 "clusters.all",

@@ -101,7 +101,7 @@ def read_last_state(journal: Path) -> LastKnownState | None:
 
 
 def read_histories(folder: Path) -> list[RecentRecording]:
-    """Return the history of each cluster that was watched, whether it is saved or not."""
+    """Read the journals in `folder`, and return an entry for each that has data, also of unsaved clusters."""
     return [
         RecentRecording(
             history.path,

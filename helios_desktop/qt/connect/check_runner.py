@@ -84,11 +84,11 @@ class ConnectionTest(QWidget):
 
     @property
     def is_running(self) -> bool:
-        """True until the last step, or until it is stopped."""
+        """Whether a test has been started, and has neither finished nor been stopped."""
         return self._task is not None
 
     def start(self, config: ClusterConfig) -> None:
-        """Test a cluster. Needs the running loop."""
+        """Start to test the connection in a task, and cancel any earlier test. Needs the running event loop."""
         self.stop()
         check = self.check = ClusterCheck(config, lambda: self._on_result(check))
         self._task = self._tasks.start(self._run(check))

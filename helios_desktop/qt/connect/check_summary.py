@@ -139,7 +139,7 @@ def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
 
 
 def details_text(check: ClusterCheck) -> str:
-    """Return each step of each server. It contains no secret."""
+    """Return a test as plain text without secrets: per server, a line for each step with its outcome and advice."""
     lines = []
     for address, results in check.results.items():
         lines.append(address.name)

@@ -9,7 +9,10 @@ from helios_desktop.qt.widgets.labels import make_label
 
 
 class CompareDialog(ModalDialog):
-    """Closing the dialog cancels the comparison."""
+    """Offers to compare the data hashes of all members of `monitor`'s cluster, and shows the result.
+
+    The comparison starts in `tasks` when the user clicks *Compare*. Closing the dialog cancels the comparison.
+    """
 
     def __init__(self, parent: QWidget, monitor: Monitor, tasks: Tasks) -> None:
         super().__init__("Compare data", parent, NARROW)

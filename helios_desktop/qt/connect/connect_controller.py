@@ -97,7 +97,7 @@ class ConnectController:
         self._start(self._host.start_demo)
 
     def ask(self) -> None:
-        """Ask for a cluster, and watch it."""
+        """Open an empty Connect dialog, and monitor the cluster that the user enters. Return without waiting."""
         self._start(partial(self._ask_and_connect, None))
 
     def ask_for_logs(self) -> None:
@@ -341,7 +341,7 @@ class ConnectionActions:
         )
 
     def reconnect(self) -> None:
-        """Connect now."""
+        """Connect to the shown cluster without waiting for the next attempt. Do nothing if no cluster is shown."""
         if self._view.navigator.cluster is not None:
             self._connect_controller.reconnect(self._view.navigator.cluster)
             self._done()
@@ -358,12 +358,12 @@ class ConnectionActions:
             self._connect_controller.compare_data(self._view.monitor)
 
     def add_gateways(self, addresses: str) -> None:
-        """Watch the cluster through these gateways as well."""
+        """Add gateways to the shown live cluster. `addresses` has one or more addresses, as the user typed them."""
         if self._view.monitor is not None:
             self._connect_controller.change_gateways(self._view.monitor.config, added=addresses)
 
     def drop_gateway(self, name: str) -> None:
-        """Stop watching the gateway with this name."""
+        """Remove the gateway `name`, such as `gw1:8443`, from the shown live cluster and from its saved addresses."""
         if self._view.monitor is not None:
             self._connect_controller.change_gateways(self._view.monitor.config, dropped=name)
 

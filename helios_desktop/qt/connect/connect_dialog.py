@@ -28,7 +28,12 @@ _HEIGHT: Final = 580
 
 @dataclass(frozen=True)
 class Answer:
-    """The result: the cluster, and the id under which to save its secrets ("" for not saving them)."""
+    """The result of an accepted `ConnectDialog`.
+
+    Attributes:
+        config: The entered addresses and credentials.
+        saved_id: The ID of the saved cluster under which to store the secrets; "" if they are not to be stored.
+    """
 
     config: ClusterConfig
     saved_id: str = ""
@@ -104,7 +109,12 @@ class ConnectDialog(ModalDialog):
             self._on_test_change()
 
     def show_secret_store(self, message: str, *, is_persistent: bool) -> None:
-        """Show where secrets are stored, once that is known."""
+        """Describe the secret store on the *Remember password* option, once the store is known.
+
+        Args:
+            message: The tool tip, which says where secrets are stored.
+            is_persistent: Secrets survive a restart. If False, the label ends with "for this session".
+        """
         show_tip(self.form.keep, message)
         self.form.keep.setText("Remember password" if is_persistent else "Remember password for this session")
 

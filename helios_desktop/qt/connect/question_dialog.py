@@ -48,7 +48,7 @@ class QuestionDialog(ModalDialog):
 
     @property
     def answer(self) -> str:
-        """The answer, if the dialog is accepted."""
+        """The typed secret, or "yes" for a confirmation. Valid only after the dialog was accepted."""
         return self.secret.text() if self._is_secret else "yes"
 
     def _move_to_window(self) -> None:

@@ -39,7 +39,7 @@ class GraphActions:
         copy.activated.connect(self._copy_data)
 
     def create_actions(self) -> Iterator[Action]:
-        """Return the actions of the window."""
+        """Yield the menu actions: one per graph to show or hide it, two that copy a graph, and one for the range."""
         selection = self._panel.selection
         for key, title in selection.titles.items():
             is_on = partial(self._panel.shown.has, key)

@@ -181,7 +181,12 @@ class GraphCanvas(QWidget):
         return 0 if self.focus is None else MARKS_PX
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
-        """Show at most this many graphs of this average height. The first one is higher than the others."""
+        """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
+
+        Args:
+            graphs: The maximum number of graphs to show.
+            graph_px: The average height of a plot, without its title. The first plot is higher than the others.
+        """
         self.shown.limit, self._graph_px = graphs, graph_px
         self.setFixedHeight(self.lanes_px + BELOW_LINE_PX + graphs * (graph_px + GAP_PX + scaled(TITLE_PX)) + AXIS_PX)
         self.redraw()
@@ -192,14 +197,14 @@ class GraphCanvas(QWidget):
         return self.shown.in_view
 
     def enlarge(self, key: str | None) -> None:
-        """Give one graph the room of all; None to show all again."""
+        """Show only the graph with this key, in the space of all graphs; None shows all again. Take the focus."""
         self.shown.enlarged = key
         self.setFocus()  # for Esc
         self.redraw()
 
     @property
     def axis_area(self) -> QRectF:
-        """The time axis, with the zone in the gutter."""
+        """The rectangle of the time axis in canvas coordinates, including the time zone's label at its left."""
         return QRectF(0, self.height() - AXIS_PX, self.gutter + self._plot_px, AXIS_PX)
 
     def _gutter_px(self) -> int:
@@ -245,7 +250,7 @@ class GraphCanvas(QWidget):
         return self._loader.is_loading or self._is_stale
 
     def close_files(self) -> None:
-        """Close the recording."""
+        """Stop loading recorded samples, and close their journal or recording."""
         self._loader.close()
 
     def refresh(self) -> None:
@@ -267,7 +272,7 @@ class GraphCanvas(QWidget):
         QCoreApplication.postEvent(self, QEvent(QEvent.Type.LayoutRequest))  # Qt delivers it before it paints
 
     def event(self, event: QEvent) -> bool:
-        """Draw if that is due. The keys act on what is drawn, so they need it too."""
+        """Carry out a pending `redraw` before a layout or input event, because input acts on what is drawn."""
         if (event.type() is QEvent.Type.LayoutRequest or event.isInputEvent()) and self._is_stale:
             self.refresh()
         return super().event(event)
@@ -280,7 +285,7 @@ class GraphCanvas(QWidget):
 
     @property
     def pinned_ns(self) -> int | None:
-        """The navigator's selected time."""
+        """The time that the user has selected, in epoch nanoseconds; None if no time is selected."""
         return self.view.navigator.selected_ns
 
     def _show_selected_time(self) -> None:

@@ -106,7 +106,7 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 
 
 def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
-    """Bring the latency graph into view, with this kind of RPC and statistic."""
+    """Bring the latency graph into view, for an `rpc` and a `statistic` (such as p99) from `selection.latencies`."""
     panel.choose_latency(rpc, statistic)
     if not _is_in_view(panel, LATENCY):
         toggle_in_view(panel, LATENCY)

@@ -58,7 +58,7 @@ class GraphsPanel(GraphCanvas):
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:
-        """Show the values at a time that another panel points at; None for the latest ones."""
+        """Move the pointer line and the legends to a time; None returns to the selected or latest values."""
         if at_ns != self.pointed_ns:
             self.show_values_at(at_ns)
 
@@ -98,7 +98,7 @@ class GraphsPanel(GraphCanvas):
             QTimer.singleShot(0, self, self.load_pyqtgraph)
 
     def load_pyqtgraph(self) -> None:
-        """Make the plots, unless they exist."""
+        """Import pyqtgraph and create `stack`, unless it exists. The first paint with a source schedules this call."""
         from helios_desktop.qt.graphs.stack import GraphStack  # noqa: PLC0415 - pyqtgraph is slow to import
 
         if self.stack is None:

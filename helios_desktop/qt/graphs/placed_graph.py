@@ -36,7 +36,13 @@ _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.Dash
 
 
 class Marker(NamedTuple):
-    """A vertical line where an incident began, at a numbered mark, or at a note, whose line is dashed."""
+    """A vertical line across the plots: the start of an incident, a numbered step, or a bookmark.
+
+    Attributes:
+        at_ns: The time in epoch nanoseconds.
+        colour: The colour of the line.
+        is_note: The line marks a bookmark, and is dashed.
+    """
 
     at_ns: int
     colour: QColor
@@ -106,7 +112,10 @@ class PlacedGraph:
         draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
 
     def ticks(self) -> list[tuple[float, str]]:
-        """Return the share of the height and the label of each tick of the value axis."""
+        """Return (position, label) per tick of the value axis, from 0 at the bottom to 1 at the top.
+
+        The labels are "" if the graph has no lines.
+        """
         graph = self.graph
         ticks = graph.axis.ticks(
             graph.definition.quantity.tick, int(self.area.height() // scaled(2 * self.style.measures.axis)) + 1
@@ -115,7 +124,7 @@ class PlacedGraph:
 
 
 def ticks_px(graph: GraphRow, measures: Measures) -> int:
-    """Return the width of the value axis. Usual labels all get the same, so that the plots do not move."""
+    """Return the width of the value axis in pixels. It always fits `0000 ms`, so that the plots rarely move."""
     ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
     texts = "0" + latency_text(100), *(text for _share, text in ticks)
     return math.ceil(max(measure_text(text, measures.axis) for text in texts)) + NAME_GAP_PX

@@ -27,7 +27,16 @@ from helios_desktop.qt.view import ViewContext
 
 
 class PlotLabels(QObject):
-    """Creates the titles and `tables` as children of `canvas`, and keeps them beside their plots."""
+    """The title above each plot and the legend at its right. Call `place`, and then `show_values`.
+
+    Args:
+        view: Supplies the shown cluster.
+        selection: Supplies the choices for the menus in the title of the latency graph.
+        canvas: The parent of the titles and legends.
+
+    Attributes:
+        tables: The legends, from top to bottom. Unused legends are hidden.
+    """
 
     latency_chosen = Signal(str, str)
     """The user chose this kind of RPC and this statistic in the menus."""
@@ -48,13 +57,13 @@ class PlotLabels(QObject):
         self.latency_chosen.emit(self.rpc_menu.currentText(), self.statistic_menu.currentText())
 
     def title_of(self, graph: GraphRow) -> GraphTitle:
-        """Return the line above a graph."""
+        """Return the title widget of a graph, which is created on first use."""
         if graph.definition.key not in self._titles:
             self._titles[graph.definition.key] = GraphTitle(self._view, self._canvas)
         return self._titles[graph.definition.key]
 
     def place(self, drawn: Sequence[PlacedGraph]) -> None:
-        """Show the titles of these graphs, and hide the others."""
+        """Put a title above each graph in `drawn`, create missing legends, and hide unused titles and legends."""
         selection, titles, height = self._selection, [self.title_of(placed.graph) for placed in drawn], scaled(TITLE_PX)
         self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
         self.statistic_menu.show_choices(selection.latencies.get(selection.rpc, []), selection.statistic)
@@ -70,12 +79,15 @@ class PlotLabels(QObject):
             table.hide()
 
     def show_values(self, drawn: Sequence[PlacedGraph], when: str, leader: str | None) -> None:
-        """Write the present readings.
+        """Fill the titles and legends with the values that the graphs already hold. Call `place` first.
+
+        The caller chooses the time of these values beforehand, as `GraphCanvas.show_values_at` does. A graph has no
+        legend if it has no lines, or if its subscription is off outside a replay.
 
         Args:
             drawn: The graphs that were given to `place`.
-            when: The heading of the first column of values, such as "now".
-            leader: Who led at that time, if known.
+            when: The time of the values as a column heading, such as "now".
+            leader: The node ID of the leader at that time; None if there was no leader, or it is unknown.
         """
         for placed, table in zip(drawn, self.tables, strict=False):
             graph, area = placed.graph, placed.area.toRect()

@@ -32,7 +32,13 @@ _EARLIER_LATENCIES: Final = ("median_latency", "other_rpcs", "rpc:", "latency:")
 
 
 class GraphChoice(Struct, frozen=True, omit_defaults=True):
-    """The stored selection: the keys of the shown graphs, and what the latency graph shows."""
+    """The user's choice of graphs, as stored in the window's settings. An empty field stands for the default.
+
+    Attributes:
+        shown: The keys of the selected graphs, from top to bottom.
+        rpc: The kind of RPC in the latency graph.
+        statistic: The statistic in the latency graph, such as p99.
+    """
 
     shown: tuple[str, ...] = ()
     rpc: str = ""
@@ -109,11 +115,16 @@ class GraphSelection:
         self._store(shown=(*(LATENCY if key == self.latency else key for key in keys), *others))
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
-        """Show this kind of RPC and statistic from the next `update_source` on."""
+        """Store what the latency graph shows. The graph changes with the next `update_source`.
+
+        Args:
+            rpc: The kind of RPC, a key of `latencies`.
+            statistic: One of `latencies[rpc]`, such as p99.
+        """
         self._store(rpc=rpc, statistic=statistic)
 
     def peak_text(self, rpc: str, data: VisibleData) -> str:
-        """Return the peak that the latency graph would show for this kind of RPC; "" if there is none."""
+        """Return the highest latency of `rpc`, a key of `latencies`, in `data` as `peak 80 ms`; "" without samples."""
         keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
         graph = GraphRow(latency_graph(keys, rpc, self._statistic_of(rpc)))
         graph.update(data)
@@ -152,7 +163,7 @@ class GraphSelection:
 
 
 class RpcDelegate(QStyledItemDelegate):
-    """Writes the peak after each kind of RPC in the open menu, so that a spike of any kind can be found."""
+    """Shows `peak_text(rpc)` after each kind of RPC in a drop-down list, so that a spike of any kind can be found."""
 
     def __init__(self, parent: QObject, peak_text: Callable[[str], str]) -> None:
         super().__init__(parent)

@@ -18,13 +18,18 @@ from helios_desktop.qt.view import ViewContext
 
 
 class ShownGraphs(QObject):
-    """Picks from the graphs of a `GraphSelection`.
+    """Decides which graphs the canvas shows: the user's selection, or the graphs of an incident or a follower.
+
+    Args:
+        view: Says whether the source has graphs.
+        selection: Supplies the graphs, and stores the user's choice.
+        canvas: The parent. The width of its window determines the default number of graphs.
 
     Attributes:
         focus: The incident whose graphs replace the user's, if any.
-        follower: The open node whose graphs replace the user's, if any.
-        enlarged: The key of the graph that has the room of all, if any.
-        limit: How many graphs have room.
+        follower: The ID of the opened follower, if any. Latency and lag then replace all other graphs.
+        enlarged: The key of the graph that is shown alone, if any.
+        limit: The number of graphs that fit on the canvas.
     """
 
     changed = Signal()
@@ -54,13 +59,18 @@ class ShownGraphs(QObject):
 
     @property
     def in_view(self) -> list[GraphRow]:
-        """The graphs that have room. The last one stays: it shows the effect of an incident, or was just added."""
+        """The graphs to draw, from top to bottom: at most `limit` of `wanted`.
+
+        If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph shows
+        the effect of an incident, or was just added. A limit of 1 keeps only the first graph. If the `enlarged` graph
+        is among the kept graphs, it is returned alone.
+        """
         wanted, most = self.wanted, self.limit
         fitting = [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
         return [graph for graph in fitting if graph.definition.key == self.enlarged] or fitting
 
     def has(self, key: str) -> bool:
-        """Return whether a key of `GraphSelection.titles` is among `keys`."""
+        """Return whether the graph `key`, from `GraphSelection.titles`, is selected, even if it does not fit."""
         return key in self.keys
 
     def toggle(self, key: str) -> None:
@@ -70,7 +80,10 @@ class ShownGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Show these graphs. The choice is stored, unless it is about an incident."""
+        """Select the graphs with these keys, from top to bottom, clear `enlarged`, and emit `changed`.
+
+        The choice is stored in the settings, unless an incident is in `focus`.
+        """
         self.enlarged = None
         if self.focus is None:
             self._selection.show(keys)
@@ -79,7 +92,10 @@ class ShownGraphs(QObject):
         self.changed.emit()
 
     def show_all_lines(self, except_in: Sequence[GraphRow] = ()) -> None:
-        """End the isolation of a line in each graph."""
+        """Show all lines again in the graphs in which the user has isolated one line, other than `except_in`.
+
+        The caller must redraw.
+        """
         for graph in self._selection.graphs.values():
             if graph not in except_in:
                 graph.isolated = None

@@ -35,7 +35,9 @@ class TimeFlag(NamedTuple):
 def time_flags(
     view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: int | None, *, is_following: bool
 ) -> list[TimeFlag]:
-    """Return the flags, except those that a more important one would cover.
+    """Return the labels on the time axis for the present, the selected time and the time under the pointer.
+
+    If two labels overlap, only the later one in that order is returned.
 
     Args:
         view: Has the present and the selected time.
@@ -43,7 +45,7 @@ def time_flags(
         axis: The place of the time axis, which ends where the plots do.
         px: The font size.
         pointed_ns: The time under the pointer, if any.
-        is_following: The range ends at the present.
+        is_following: The range ends at the present. Otherwise the present gets no label.
     """
     theme, flags = view.theme, list[TimeFlag]()
 

@@ -66,7 +66,11 @@ class VisibleRange(QObject):
 
     @property
     def shown_length_s(self) -> int:
-        """`length_s`, or `EVERYTHING` in a replay that is not longer than that, or less for a new cluster."""
+        """The length in use while no range is selected, in seconds: normally `length_s`.
+
+        The length can be shorter for a live cluster with little data. It is `EVERYTHING` for a replay that fits into
+        `length_s`, and for a file until the user chooses a length.
+        """
         if self.recorded is None:
             return min(self.length_s, self._room_s or self.length_s)
         is_short = self.recorded[1] - self.recorded[0] <= self.length_s
@@ -78,7 +82,7 @@ class VisibleRange(QObject):
         return self.selected is None and self.shown_length_s == EVERYTHING
 
     def begin(self, *, is_file: bool) -> None:
-        """Begin with another cluster or file. A file is shown whole until the user chooses a length."""
+        """Clear the selected range for a new source. With `is_file`, show all data until the user chooses a length."""
         self._opens_whole = is_file
         self.reset()
 

@@ -111,7 +111,10 @@ class DetailsPage(QWidget):
         raise NotImplementedError
 
     def refresh(self) -> None:
-        """Write the page again if anything can have changed."""
+        """Rebuild a visible page with `make_body` if the shown time, health level, appearance or width has changed.
+
+        Outside a replay, the time counts in whole seconds. Call `redraw` after any other change.
+        """
         view = self._view
         # Live, once a second is enough: laying out the text takes longer than everything else in the window.
         now = view.now_ns if view.is_replay else view.now_ns // NS
@@ -125,7 +128,7 @@ class DetailsPage(QWidget):
             self.text.setAccessibleName(self.title)
 
     def redraw(self) -> None:
-        """Write the page again."""
+        """Rebuild the page with `make_body` now, or with the next `refresh` after a hidden page is shown."""
         self._drawn = None
         self.refresh()
 
@@ -234,7 +237,7 @@ class DetailsText(QTextBrowser):
         return cursor.charFormat().anchorHref()
 
     def clear_selection(self) -> None:
-        """Let the text change again."""
+        """Deselect the text, so that `show_body` can replace it again."""
         cursor = self.textCursor()
         cursor.clearSelection()
         self._select(cursor)
@@ -274,7 +277,13 @@ class DetailsText(QTextBrowser):
                 self.setTextCursor(QTextCursor(found.next()))  # so that the line is not at the very edge
 
     def show_body(self, body: str, subject: str) -> None:
-        """Show this HTML. The text scrolls to its beginning only if it has another subject."""
+        """Replace the text of the page.
+
+        Args:
+            body: The HTML, without a style sheet.
+            subject: Identifies what the page is about, such as a node ID. With the same subject as before, the scroll
+                position is kept, and the call is ignored while the user has selected text.
+        """
         theme, window = self._view.theme, self.window()
         style = page_style(theme, measures_for(window.width()).body, 20)
         # The document keeps each picture by its name, also if the theme changes.

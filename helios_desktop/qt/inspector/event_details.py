@@ -206,7 +206,7 @@ class EventDetails(DetailsPage):
         return None if self._number is None or source is None else source.log.get(self._number)
 
     def make_body(self) -> str:
-        """Return the sections."""
+        """Return the HTML about the shown event or sample, or a hint if nothing is selected. Also set `title`."""
         event = self._event = self._from_memory() or self._event  # a later report can complete it
         show_text(self.origin, self._origin_text())
         if (row := self.row) is None:

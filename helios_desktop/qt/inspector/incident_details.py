@@ -44,9 +44,10 @@ _SHARES: Final = (0.5, 0.75, 0.9, 0.25)
 
 
 class IncidentDetails(DetailsPage):
-    """Prints the description of the view. Without one, it lists the reports from which the health follows.
+    """The side panel's page that explains the incident in `view.description`.
 
-    It does not repeat what the headline or the title of a past incident says.
+    Without an incident, the page lists the reports from which the health follows. It does not repeat what the headline
+    or the title of a past incident says.
     """
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
@@ -61,7 +62,7 @@ class IncidentDetails(DetailsPage):
         view.description_changed.connect(self.redraw)
 
     def make_body(self) -> str:
-        """Return the sections."""
+        """Return the incident's impact, timeline, evidence and advice as HTML; without an incident, the health."""
         view, description = self._view, self._view.description
         self.text.setAccessibleDescription("")
         subject = "" if description is None else str(description.incident.key)

@@ -80,7 +80,7 @@ class NodeDetails(DetailsPage):
         self.redraw()
 
     def make_body(self) -> str:
-        """Return the sections."""
+        """Return the state, advice, metrics and history of `view.node` as HTML. Also update `title` and the buttons."""
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
         self.subject = view.node or ""
         self.title = view.names.of(self.subject)

@@ -35,7 +35,12 @@ OnChange = Callable[[Any], None]
 
 @dataclass(frozen=True)
 class Control:
-    """A widget, and the function that shows a value in it."""
+    """The editor of one setting.
+
+    Attributes:
+        widget: The input widget to put into the form.
+        show: Call it with the setting's current value to display that value in `widget`.
+    """
 
     widget: QWidget
     show: Callable[[Any], None]

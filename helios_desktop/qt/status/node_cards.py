@@ -49,7 +49,7 @@ class NodeCards(QWidget):
             changed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Update what has changed."""
+        """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
         view = self._view
         cards = cards_of(view.state, view.health, view.now_ns, view.times)
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))

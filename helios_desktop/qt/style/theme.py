@@ -257,7 +257,7 @@ LIGHT: Final = Theme(
 
 
 def theme_of(widget: QWidget) -> Theme:
-    """Return the theme of a widget that has no view, like those of dialogs."""
+    """Return `DARK` or `LIGHT`, judged by the widget's palette. For widgets without a `ViewContext`, as in dialogs."""
     return DARK if widget.palette().color(QPalette.ColorRole.WindowText).lightnessF() > 0.5 else LIGHT
 
 

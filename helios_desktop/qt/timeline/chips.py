@@ -61,11 +61,11 @@ class Chips(QWidget):
 
     @property
     def kinds(self) -> frozenset[RowKind]:
-        """The kinds that are chosen."""
+        """The kinds whose buttons are checked; empty if the user has not filtered by kind."""
         return frozenset(kind for kind, button in self.buttons.items() if button.isChecked())
 
     def choose(self, *kinds: RowKind) -> None:
-        """Choose these kinds, and no others."""
+        """Check the buttons of exactly these kinds, and emit `changed`. Without arguments, uncheck all."""
         for kind, button in self.buttons.items():
             button.setChecked(kind in kinds)
         self.changed.emit()

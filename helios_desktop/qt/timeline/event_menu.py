@@ -59,7 +59,7 @@ class EventCopier:
         self._copy(json_line(event_record(event)).rstrip("\n") for event in self._events())
 
     def raw(self) -> None:
-        """Copy the raw messages."""
+        """Copy the server message or log line behind each selected event. Rows without such a text are skipped."""
         self._copy(filter(None, (as_quoted(event.observation, {}).text for event in self._events())))
 
     def _events(self) -> list[Event]:

@@ -105,7 +105,7 @@ class TimelineHeader(QWidget):
         self._apply(event_filter)
 
     def choose_node(self, node: str | None) -> None:
-        """Show what concerns this node only; None for all."""
+        """Filter by the node with this ID; None for all nodes. The other conditions of the filter are kept."""
         self.choose(replace(self.filter, nodes=None if node is None else frozenset({node})))
 
     def focus_search(self) -> None:
@@ -141,7 +141,7 @@ class TimelineHeader(QWidget):
             self.show_message(text if all(kind in counts for kind in listed) else "Searching…")
 
     def show_new_incidents(self, count: int) -> None:
-        """Write how many incidents the user has not seen yet."""
+        """Show the number of incidents that the user has not seen on a button, as `3 new`; 0 hides the button."""
         self.new_incidents = count
         self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))

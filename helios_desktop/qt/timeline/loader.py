@@ -69,11 +69,11 @@ class Pager:
         self._counts = timeline.counts(query.filter, ALL_KINDS - {RowKind.PERIODIC})
 
     def newest(self) -> Page:
-        """Return the newest rows."""
+        """Return a page that starts with the newest rows that match the query, in place of the shown rows."""
         return self._continued([])
 
     def older(self) -> Page:
-        """Return the rows that are shown, and some before them."""
+        """Return the shown page, extended by the next older rows that match the query."""
         return self._continued(self._shown.rows)._replace(has_newer=self._shown.has_newer, unseen=self._shown.unseen)
 
     def newer(self) -> Page:
@@ -162,7 +162,7 @@ class Loader:
         self._is_closed = False
 
     def update(self) -> None:
-        """Let the next job see what has happened, and the notes as they are now."""
+        """Queue the live cluster's new events, and a reload of the notes, for the next job. Call it before `run`."""
         live = self._live
         self._updates.append(None if live is None else self._feed.take(live.log, live.state, live.now_ns()))
 

@@ -58,7 +58,7 @@ class TimelineModel(QAbstractListModel):
         """The numbers of the lines by their keys."""
 
     def show(self, groups: Sequence[RowGroup]) -> None:
-        """Replace the rows."""
+        """Replace all lines with `groups`, newest first, as from `group_repeats`. Expanded groups stay expanded."""
         self._groups = groups
         lines = list({line.key: line for line in self._lines()}.values())  # a clock that was set back repeats a day
         places = {line.key: place for place, line in enumerate(lines)}

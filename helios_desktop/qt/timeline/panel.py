@@ -104,7 +104,10 @@ class TimelinePanel(QWidget):
 
     @property
     def query(self) -> Query:
-        """What chips, text and time range select. Times in the text take the place of the range."""
+        """The query from the checked kinds, the search field and the graphs' time range.
+
+        A start or an end in the search field replaces the graphs' range.
+        """
         chosen, span_ns = self.header.filter, self._selected_ns or self._following_ns
         if span_ns is not None and chosen.since_ns is None and chosen.until_ns is None:
             has_end = self._selected_ns is not None or self._view.is_replay
@@ -125,7 +128,10 @@ class TimelinePanel(QWidget):
         return event
 
     def show_source(self) -> None:
-        """Show the rows of the view's cluster. They are the same for its present and its past."""
+        """Clear and reload the list if the view has another cluster or file. Call it after the source has changed.
+
+        A switch between the present and the past of one cluster keeps the rows.
+        """
         if self._origin != self._wanted_origin():
             self.page, self.totals = Page(), None
             self.page_changed.emit()
@@ -138,7 +144,7 @@ class TimelinePanel(QWidget):
         self._open(self._origin[0])
 
     def refresh(self) -> None:
-        """Show what has arrived."""
+        """Start to load new rows in the background. Call it regularly; it does nothing while the panel is hidden."""
         if not self.isVisible():
             return
         if self._origin != self._wanted_origin():
@@ -171,7 +177,7 @@ class TimelinePanel(QWidget):
         self._load(partial(Pager.around, at_ns=at_ns) if self._may_lack(at_ns) else Pager.held, show)
 
     def select(self, number: int) -> None:
-        """Select the row of an event, for example because it was selected on a graph."""
+        """Load and select the row of the event with this number, in the background. A deleted event is ignored."""
         current = self.rows.current
         if (current is None or current.event != number) and (event := self.read(number)) is not None:
             self.rows.clearSelection()

@@ -173,7 +173,13 @@ class AllClusters(QWidget):
 
 
 class ClusterIncident(NamedTuple):
-    """An incident in one of the clusters, with the number of the last event about it."""
+    """An incident on the *All clusters* page.
+
+    Attributes:
+        opened: The affected cluster.
+        number: The number of the last event about the incident.
+        incident: The incident.
+    """
 
     opened: OpenCluster
     number: int
@@ -181,7 +187,7 @@ class ClusterIncident(NamedTuple):
 
     @property
     def row(self) -> IncidentRow:
-        """The row of the incident at present."""
+        """The texts that list the incident. The duration of an open incident is counted up to the present."""
         monitor, incident = self.opened.monitor, self.incident
         if monitor is not None and any(other.key == incident.key for other in monitor.state.open_incidents):
             return incident_row(incident, monitor.now_ns(), is_open=True)

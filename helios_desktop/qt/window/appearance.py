@@ -74,13 +74,13 @@ class Appearance(QObject):
         return (*themes, *times)
 
     def choose(self, choice: ThemeChoice) -> None:
-        """Apply this theme."""
+        """Save a theme in the settings and apply it. This ends the override by `fixed`."""
         self._put("theme", choice)
         self._fixed = None
         self._apply_theme()
 
     def choose_times(self, style: TimeStyle) -> None:
-        """Use this format for times."""
+        """Save a time format in the settings, from which `times` is updated."""
         self._put("times", style.value)
 
     def _is_theme(self, choice: ThemeChoice) -> bool:

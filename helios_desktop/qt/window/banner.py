@@ -153,7 +153,7 @@ class Banner(QFrame):
         self._remarks = replay.remarks if replay else monitor.config.remarks if monitor else ()
 
     def refresh(self) -> None:
-        """Update what has changed."""
+        """Show the most important message, or hide the banner. Confirmations come first, then errors, then problems."""
         source = self._view.source
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):

@@ -113,7 +113,7 @@ class DemoPanel(QWidget):
         self.error.setVisible(bool(self.error.text()))
 
     def refresh_leader(self) -> None:
-        """Update the button in the headline band."""
+        """Update the header's button `leader`, which offers to stop the leader, or to start a stopped node again."""
         stopped = self._stopped_node()
         self.leader.show_parts(*((STOP_LEADER, "stop") if stopped is None else (f"Start {stopped}", "play")))
         self.leader.setEnabled(stopped is not None or self._present.health.leader is not None)

@@ -173,7 +173,7 @@ class Header(QFrame):
         return None if live is None else assess(live.state, live.now_ns())
 
     def refresh(self) -> None:
-        """Update what has changed."""
+        """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
         view, source = self._view, self._view.source
         if source is None:
             for button in self._demo_buttons:

@@ -31,7 +31,10 @@ class IncidentController:
         panels.why_requested.connect(self._explain)
 
     def refresh(self) -> None:
-        """Follow an incident that lasts, for as long as its panel is open."""
+        """Update the description of an ongoing incident, once per second or if the headline changes.
+
+        If the user has closed the *Why?* page, close the incident too. Do nothing while a past incident is shown.
+        """
         view, is_open = self._view, self._panels.side.is_open("why")
         seen = is_open and (view.now_ns // NS, view.health.headline)
         if view.is_past_incident or (seen,) == self._refreshed:

@@ -180,7 +180,7 @@ class Panels(QWidget):
             page.add_action("Bookmark", commands["notes.bookmark"])
 
     def show_jump(self) -> None:
-        """Update the panels after the events and series were replaced."""
+        """Redraw the graphs and reset the banner's connection problems. Call it after a jump to another time."""
         self.banner.reset_problems()
         self.charts.redraw()
 

@@ -82,7 +82,10 @@ class StartController:
         page.settings.clicked.connect(settings_controller.show_settings)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the action for the example, which the page offers only until a cluster is saved."""
+        """Return the action that opens the example of an etcd incident; empty without support for etcd.
+
+        The start page itself offers the example only until a cluster is saved.
+        """
         text = "Open the example o&f an etcd incident"
         action = Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk")
         return () if member_source() is None else (action,)
@@ -106,12 +109,12 @@ class StartController:
         self._list_saved_clusters()
 
     def add_recording(self, path: Path) -> None:
-        """List this recording, unless it is the example."""
+        """Store `path` as the most recent recording, unless it is the temporary file of the example incident."""
         if self._example is None or path.parent != Path(self._example.name):
             add_recording(self._settings, path, time.time_ns())
 
     def close(self) -> None:
-        """Delete the example."""
+        """Delete the temporary folder of the example incident, if the example was opened."""
         if self._example is not None:
             self._example.cleanup()
 

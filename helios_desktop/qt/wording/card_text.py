@@ -89,7 +89,7 @@ class Card(NamedTuple):
 
     @property
     def brief(self) -> str:
-        """The most important detail, for the page with all clusters."""
+        """One detail for the *All clusters* page: the cause, else the note, else a value such as `lag 3`; or ""."""
         details = (*self.cause_parts, self.note, *(value.brief for value in self.values if not value.is_old))
         return next(filter(None, details), "")
 

@@ -29,13 +29,13 @@ def observer_title(observer: ObserverState) -> str:
 
 
 def title_of(name: str, state: ClusterState) -> str:
-    """Return the title of the gateway with this name."""
+    """Return a title such as `gw1:8443 (node-1)` for a key of `state.observers`; `name` itself for an unknown key."""
     observer = state.observers.get(name)
     return name if observer is None else observer_title(observer)
 
 
 def gateways_text(saved_cluster: SavedCluster) -> str:
-    """Return a short text for the gateways of a saved cluster, even if they are invalid."""
+    """Return the only address of a saved cluster, or a short name for several. Invalid addresses raise no error."""
     first, *others = saved_cluster.addresses
     if not others:
         return first
@@ -140,15 +140,16 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
 
 
 def needs_sign_in(observer: ObserverState) -> bool:
-    """Whether other credentials would probably help."""
+    """Return whether the connection has failed in a way that another password or token would probably fix."""
     connection = observer.connection
     return connection.cause in _NEED_SIGN_IN and connection.diagnosis is not Diagnosis.NEW_TOKEN_REFUSED
 
 
 def is_stale(observer: ObserverState, now_ns: int) -> bool:
-    """Whether a connection works, but its status is overdue.
+    """Return whether a connection is marked as silent, or has had no status for more than its `stale_after_ns`.
 
-    Without a subscription to status, any message counts. So does an error from the gateway of a stopped node.
+    Any message counts as a status if the status subscription is off, or if the gateway reports its node as down. The
+    result is False for `stale_after_ns` after the subscription was turned on again.
     """
     last_report_ns = (
         observer.connection.opened_ns
@@ -340,7 +341,10 @@ class ProblemTracker:
         self._shown = ""
 
     def update(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
-        """Return the most severe problem at present; None if there is none."""
+        """Remember the failures of `observers`, all connections of one cluster, and return the worst; None for none.
+
+        Of equally severe problems, the one that the previous call returned is preferred.
+        """
         named = {observer.name: observer for observer in observers}
         self._known = {
             name: why

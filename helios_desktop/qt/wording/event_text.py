@@ -18,7 +18,11 @@ def severity_name(severity: Severity) -> str:
 
 
 def incident_symbol(incident: Incident) -> str:
-    """Return the symbol of an incident: a cross if it is critical, or if members were lost."""
+    """Return the name of an incident's symbol in `icons.SHAPES`.
+
+    Below the severity of a warning, the name is "star" if there is a new leader, otherwise "dot". From a warning on,
+    it is "cross" if the incident is critical or voters were lost, otherwise "warning".
+    """
     if incident.severity < Severity.WARNING:
         return "dot" if incident.new_leader is None else "star"
     has_lost_votes = bool(incident.nodes) and incident.votes is not None and incident.votes.left < incident.votes.voters
@@ -26,7 +30,10 @@ def incident_symbol(incident: Incident) -> str:
 
 
 def fault_symbol(fault: Fault, incident: Incident) -> str:
-    """Return the symbol of one fault. A slow member gets no cross because another member was lost."""
+    """Return the name in `icons.SHAPES` for a fault of `incident`: normally the result of `incident_symbol`.
+
+    A fault below the severity of a warning gets "dot". A warning gets "warning" if only other members were lost.
+    """
     if fault.severity < Severity.WARNING:
         return "dot"
     lost = {span.node for span in incident.spans if span.is_lost}
@@ -35,7 +42,7 @@ def fault_symbol(fault: Fault, incident: Incident) -> str:
 
 
 def lasting_colour(symbol: str, theme: Theme) -> QColor:
-    """Return the colour of an incident with this symbol, while it lasts."""
+    """Return the colour of an ongoing incident. `symbol` is the result of `incident_symbol` or `fault_symbol`."""
     return {"cross": theme.critical, "warning": theme.warning}.get(symbol, theme.text_secondary)
 
 
@@ -68,7 +75,7 @@ def happened_text(event: Event, style: TimeStyle) -> str:
 
 
 def evidence_text(observation: Observation) -> str:
-    """Return what kind of observation this is."""
+    """Return a short label for an observation: its message type, its REST or log source, or words like `connection`."""
     match observation.kind:
         case Kind.FRAME:
             return read_frame(observation.text).type or "message"

@@ -5,7 +5,7 @@ from helios_desktop.core.model.formatting import UNKNOWN, count_text
 
 
 def leadership_text(lead: LeadershipInterval) -> str:
-    """Return the leader and its term, or how long there was no leader."""
+    """Return `Leader node1 · term 7`, `Leader unknown`, or `No leader` with the duration of the outage if known."""
     if lead.leader is None:
         if lead.outage is not None:
             return f"No leader{lead.outage.for_text}"

@@ -99,7 +99,7 @@ class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class SessionState(enum.Enum):
-    """The state of a session."""
+    """Whether a login session is alive, has only expired access tokens, or is revoked or unknown."""
 
     ALIVE = enum.auto()
     EXPIRED = enum.auto()
@@ -241,14 +241,17 @@ class AuthService:
         return TokenClaims(session.account.username, session.account.role, claims.sid)
 
     def session_state(self, sid: str) -> SessionState:
-        """Return the state of a session. It is alive until its newest access token expires."""
+        """Return the state of the login session with this `TokenClaims.sid`; REVOKED if it is unknown.
+
+        A session is alive until its newest access token expires.
+        """
         session = self._sessions.get(sid)
         if session is None:
             return SessionState.REVOKED
         return SessionState.ALIVE if session.expires_at_s > self._now_s() else SessionState.EXPIRED
 
     def log_out(self, sid: str) -> None:
-        """Revoke one session."""
+        """Revoke the login session with this `TokenClaims.sid`. The user's other sessions continue."""
         self._revoke([sid])
 
     def revoke_user(self, username: str) -> int:

@@ -38,7 +38,10 @@ class LeakyBucket:
         self._at_s = 0.0
 
     def level(self, now_s: float) -> float:
-        """Return the level of the bucket, which leaks `per_s` per second."""
+        """Return how many requests are in the bucket, which drains by `rate.per_s` per second down to 0.
+
+        Nothing is counted. `now_s` must be by the same clock as in `add`.
+        """
         return max(0.0, self._level - max(0.0, now_s - self._at_s) * self.rate.per_s)
 
     def add(self, now_s: float) -> float:

@@ -28,7 +28,15 @@ STALL_TIMEOUT_S: Final = 2.0
 
 
 class GatewayHealth:
-    """The health of the gateway. `is_draining` and `has_failed` are set from outside. A subclass can check more."""
+    """Decides whether the gateway is alive and ready. A subclass can add checks.
+
+    Args:
+        clusters: The served clusters by name. The gateway is ready only if each has a running node.
+
+    Attributes:
+        is_draining: The owner sets it when the gateway begins to stop. The gateway is then not ready.
+        has_failed: The owner sets it when a task has failed. The gateway is then neither alive nor ready.
+    """
 
     def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
         self._watched = dict(clusters)
@@ -36,7 +44,10 @@ class GatewayHealth:
         self.has_failed = False
 
     def is_alive(self) -> bool:
-        """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
+        """Return False if `has_failed`, or if a cluster has not ticked for `STALL_TIMEOUT_S`.
+
+        A paused simulation still ticks. Call this in the event loop.
+        """
         last_tick_s = min((cluster.last_tick_s for cluster in self._watched.values()), default=math.inf)
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
 
@@ -59,7 +70,7 @@ class GatewayHealth:
         return self.report()[0]
 
     def metrics(self) -> Iterable["Metric"]:
-        """Return the results of further checks, for `/metrics`."""
+        """Return additional Prometheus metric families for `/metrics`: none, unless a subclass overrides this."""
         return ()
 
     def _why_not_serving(self) -> str:

@@ -74,13 +74,16 @@ def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
 
 
 def schema_of(kind: Any) -> Schema:
-    """Return the schema of a type for the place where it is used. `components_of` must include the type as well."""
+    """Return the JSON Schema of a Python type, with a `$ref` in place of each struct.
+
+    Pass the type to `components_of` too, which defines the targets of the references.
+    """
     (schema,), _ = msgspec.json.schema_components((kind,), ref_template=_REFERENCE)
     return schema
 
 
 def reference(name: str) -> Schema:
-    """Return a reference to the schema with this name."""
+    """Return a `$ref` object that points to the schema `name`, a key in the result of `components_of`."""
     return {"$ref": _REFERENCE.format(name=name)}
 
 
@@ -307,7 +310,7 @@ OPERATIONS: Final = (
 
 
 def openapi_document(version: str) -> dict[str, Any]:
-    """Return the document with all paths. Its server is the one that it was loaded from."""
+    """Return the OpenAPI 3.1 document of the HTTP API, with `version` as `info.version` and "/" as the server."""
     return {
         "openapi": "3.1.0",
         "info": {"title": "helios-gateway", "version": version, "description": _DESCRIPTION},

@@ -35,7 +35,15 @@ class RecordingQueue:
 
     @contextmanager
     def admitted(self, username: str, sid: str) -> Iterator[None]:
-        """Count a request of the login `sid` within this context. Raises `QueueFullError`."""
+        """Count a request for a recording as in progress within the `with` block. Never waits.
+
+        Args:
+            username: The user who sent the request.
+            sid: The id of the login session.
+
+        Raises:
+            QueueFullError: The session, the user or all users together have too many requests in progress.
+        """
         with (
             self._counted((username, sid), MAX_PER_LOGIN, "This login is fetching too many parts at once"),
             self._counted((username,), MAX_PER_USER, "This user is fetching too many parts at once"),

@@ -18,7 +18,7 @@ MAX_UNWRITTEN_NS: Final = 60 * NS
 
 
 def slowdown_of(state: ClusterState) -> int:
-    """Return how many times less often than usual the members are polled."""
+    """Return the largest factor on the usual polling period among the connected observers; 1 for the usual pace."""
     polling = (observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED)
     return max((observer.capabilities.slowdown for observer in polling), default=1)
 

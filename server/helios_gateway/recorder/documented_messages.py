@@ -81,9 +81,15 @@ def _stats(values_ms: Sequence[float]) -> Stats:
 
 
 def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[str, Snapshot] | None:
-    """Return the member and its snapshot, if this observation has its metrics and they count a new one.
+    """Build a `snapshot` body if the metrics in an observation show that a member has taken a new snapshot.
 
-    Metrics have only the duration. The other fields are those of the member when it was noticed.
+    Args:
+        state: The cluster's state after `observation` was applied.
+        observation: The observation that was just received, of any kind.
+
+    Returns:
+        The member's id and the body; None without a new snapshot. Only the duration is measured for the snapshot
+        itself. Index, term and size are the member's values at the time of the observation.
     """
     observer = state.observers.get(observation.observer)
     if observer is None or observer.node is None:

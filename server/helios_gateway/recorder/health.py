@@ -46,7 +46,7 @@ class RecorderHealth(GatewayHealth):
         return is_ready, [*lines, SLOWED] if self._overload.problem == SLOWED else lines
 
     def metrics(self) -> Iterable["Metric"]:
-        """Return the verdicts about each cluster."""
+        """Return the Prometheus gauges about each cluster's health and checks; see `verdict_metrics`."""
         from helios_gateway.recorder.verdicts import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
 
         return verdict_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})

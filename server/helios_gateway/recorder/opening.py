@@ -42,7 +42,12 @@ async def open_recorder(config: Config, environment: Mapping[str, str], access: 
 
 
 def workload_of(clusters: Mapping[str, ObservedCluster], overload: Overload) -> Workload:
-    """Return the clusters with the recorder's health checks, heartbeat and throttle."""
+    """Return the `Workload` of a recorder: its clusters, health checks, heartbeat and reload of alert settings.
+
+    Args:
+        clusters: At least one cluster, by name. The alert settings of the first have the heartbeat URL.
+        overload: Adjusts the throttle of these clusters. Its `run` becomes a task of the workload.
+    """
     health, first = RecorderHealth(clusters, overload), next(iter(clusters.values()))
     # From the settings in use: a webhook that is only in the file yet must not keep the dead man's switch quiet.
     heartbeats = partial(send_heartbeats, lambda: first.alert_settings.heartbeat, health.is_ready)

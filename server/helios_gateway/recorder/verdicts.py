@@ -36,7 +36,13 @@ _Sample = tuple[str, dict[str, str], int | None]
 
 
 def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
-    """Yield the metric families that have any series."""
+    """Yield the Prometheus gauges of `DESCRIPTIONS`: the recorder's checks, and the health of each cluster.
+
+    Unknown values, and families without a sample, are left out.
+
+    Args:
+        clusters: The readiness of each cluster by its name, which becomes the label `cluster`.
+    """
     families = {name: GaugeMetricFamily(name, description) for name, description in DESCRIPTIONS.items()}
     for cluster, readiness in clusters.items():
         for name, labels, value in _samples(readiness):

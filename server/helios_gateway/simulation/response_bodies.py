@@ -133,7 +133,7 @@ def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -
 
 
 def is_healthy(record: PeerRecord, now_s: float) -> bool:
-    """Return whether the peer is reachable and has replied recently."""
+    """Return whether the peer is reachable, and replied within `HEALTHY_FOR_S` before `now_s` (simulated time)."""
     contact_s = record.last_contact_s
     return record.reachable and contact_s is not None and now_s - contact_s < HEALTHY_FOR_S
 
@@ -174,7 +174,7 @@ def _ms(value: float) -> float:
 
 
 def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
-    """Return the body of `custom_metrics`, with the metrics that have changed."""
+    """Convert metrics by name to the body of `custom_metrics`, without labels. Pass only the changed metrics."""
     return {
         name: Metric(metric.type, _number(metric.value), metric.help, observations=metric.observations)
         for name, metric in metrics.items()
@@ -199,7 +199,12 @@ def _number(value: float) -> int | float:
 
 
 def snapshot_statistics(snapshots: Sequence[SnapshotRecord], now_s: float) -> SnapshotStatistics:
-    """Return the facts about the latest snapshot."""
+    """Return the index, term, size, age and write duration of a node's latest snapshot.
+
+    Args:
+        snapshots: The node's snapshots, oldest first. If there are none, `has_snapshot` is False.
+        now_s: The current time, in simulated seconds.
+    """
     if not snapshots:
         return SnapshotStatistics(has_snapshot=False)
     latest = snapshots[-1]
@@ -217,13 +222,13 @@ def snapshot_statistics(snapshots: Sequence[SnapshotRecord], now_s: float) -> Sn
 
 
 def uptime(record: UptimeRecord, now_s: float) -> Uptime:
-    """Return the body of `uptime`."""
+    """Return the body of the `uptime` message at the simulated time `now_s`: current and total uptime, and runs."""
     current_s, total_s = _uptimes_s(record, now_s)
     return Uptime(_go_duration(current_s), len(record.sessions), _go_duration(total_s))
 
 
 def uptime_statistics(record: UptimeRecord, now_s: float) -> UptimeStatistics:
-    """Return the uptime, and the numbers of restarts and crashes."""
+    """Return a node's current and total uptime at the simulated time `now_s`, and its restarts and crashes."""
     current_s, total_s = _uptimes_s(record, now_s)
     return UptimeStatistics(
         current_uptime_ms=int(current_s * 1e3),

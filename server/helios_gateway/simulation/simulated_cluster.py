@@ -78,11 +78,14 @@ class SimulationClock:
         self._now_s, self._now_ns = simulated_s, wall_ns
 
     def advance(self, simulated_s: float, wall_ns: int) -> None:
-        """Set the current time, which was reached at a constant speed since the last point."""
+        """Record that the simulation has reached `simulated_s` at `wall_ns`, in nanoseconds since the epoch.
+
+        The speed counts as constant since the last `add_point`.
+        """
         self._now_s, self._now_ns = simulated_s, wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: int) -> None:
-        """Set the current time, and allow a different speed from here on."""
+        """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes."""
         self.advance(simulated_s, wall_ns)
         self._simulated_s.append(simulated_s)
         self._wall_ns.append(wall_ns)
@@ -91,7 +94,12 @@ class SimulationClock:
             del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2], self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
     def resume(self, wall_ns: int) -> None:
-        """Continue at `wall_ns`. If the wall clock has jumped, earlier times keep their conversion."""
+        """Check for a jump of the wall clock before the simulation advances, so that earlier times are not distorted.
+
+        Args:
+            wall_ns: The time since the epoch from which the simulation continues. Nothing changes if it is close to the
+                time of the last `advance`.
+        """
         if abs(wall_ns - self._now_ns) > _CLOCK_JUMP_NS:
             self.add_point(self._now_s, self._now_ns)
             self.add_point(self._now_s, wall_ns)
@@ -308,7 +316,10 @@ class SimulatedCluster:
         self._notify(StateInvalidated(nodes))
 
     def inject(self, fault: ClusterFault) -> list[SimulationEvent]:
-        """Inject a fault into the cluster, and return its immediate events. Raises `FaultError`."""
+        """Inject a fault, publish its immediate events to the listeners, and return them. Raises `FaultError`.
+
+        Unlike `apply`, this does not make the other nodes send their status.
+        """
         events = self._simulation.apply(fault)
         self._publish(events)
         return events

@@ -51,7 +51,7 @@ class Client:
     _queue: asyncio.Queue[tuple[bytes, WSMsgType] | None] = field(default_factory=asyncio.Queue)
 
     def put(self, payload: bytes, kind: WSMsgType = WSMsgType.TEXT) -> None:
-        """Add a frame to the queue."""
+        """Queue a WebSocket frame for `write`, and add it to `unsent_bytes`. Neither waits nor checks a limit."""
         self.unsent_bytes += len(payload)
         self._queue.put_nowait((payload, kind))
 

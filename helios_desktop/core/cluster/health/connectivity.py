@@ -8,7 +8,13 @@ from helios_desktop.core.model.health import Reachability
 
 
 class PeerLink(NamedTuple):
-    """The link between two members, whose ids are sorted. If it does not work, it fails in one direction or in both."""
+    """The network link between two members.
+
+    Attributes:
+        first: The member id that sorts first.
+        second: The id of the other member.
+        works: False if the link fails in one direction or in both.
+    """
 
     first: str
     second: str

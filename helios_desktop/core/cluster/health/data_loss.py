@@ -96,7 +96,11 @@ def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterSta
 
 
 def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState:
-    """Confirm or forget each suspected loss when the next statuses have arrived, and forget old losses."""
+    """Return the state with its `data_losses` checked against the newer statuses in `evidence`.
+
+    A suspected loss is dropped if a newer status refutes it, and otherwise confirmed after more than one status period.
+    Every loss is dropped after `DATA_LOSS_NS`. Confirming a loss of the whole cluster resets `state.writes`.
+    """
     kept, wait_ns = [], evidence.capabilities.status_period_ns + NS
     for known in state.data_losses:
         loss, age_ns = known.value, state.now_ns - known.at_ns

@@ -158,7 +158,7 @@ class Evidence:
         return all((span.elected_ns or 0) <= status.at_ns for span in elections)
 
     def is_running(self, node: str, since_ns: int) -> bool:
-        """Return whether the member has responded to the monitor during the whole time since then."""
+        """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`."""
         observer = self.valid.get(node)
         if observer is None or observer.freshness.steady_ns is None:
             return False
@@ -166,7 +166,10 @@ class Evidence:
         return max(observer.freshness.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
 
     def missing_links(self, node: str) -> int:
-        """Return how many of the member's links to other members are proved to have been down lately."""
+        """Return how many of the member's peer links were down in its last measurement; 0 if that is unknown.
+
+        Peers that have never run, or have only just been added, do not count.
+        """
         return self._missing_links.get(node, 0)
 
     def _count_missing_links(self, node: str) -> int:
@@ -178,7 +181,10 @@ class Evidence:
         return max(0, len(peers) - new - latest.links)
 
     def is_cut_off(self, node: str) -> bool:
-        """Return whether the member misses all its links, or more than the links to members that may be down."""
+        """Return whether the member's `missing_links` point to the member itself, and not to stopped peers.
+
+        That is the case if all its links are down, or more links than there are peers without a current measurement.
+        """
         peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         missing = self.missing_links(node)
         return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
@@ -254,7 +260,7 @@ class Evidence:
         return len(self.voters) - voters < self.quorum - self.is_half_enough
 
     def has_joined(self, node: str, within_ns: int) -> bool:
-        """Return whether the member was added within that time."""
+        """Return whether the member was added to the cluster at most `within_ns` before `now_ns`."""
         added = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in added)
 

@@ -37,7 +37,7 @@ def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> Cluste
 
 
 def lateness_doubt(state: ClusterState) -> str:
-    """Return a sentence if the monitor was late so recently that this can explain missing data; otherwise ""."""
+    """Return a sentence that suspects the monitor's own machine if a tick was late in the last 3 s; otherwise ""."""
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
@@ -49,6 +49,10 @@ def has_slept(state: ClusterState, since_ns: int) -> bool:
 
 
 def fresh_since_ns(state: ClusterState) -> int:
-    """Return since when a finding or a status counts as one of the last tick. A late tick stands for those missed."""
+    """Return the earliest time at which a finding or a status still belongs to the last tick.
+
+    This is the time of the last tick, or 0 before the first. If that tick ended a sleep of the monitor of up to 30 s,
+    the tick stands for the missed ticks, and the result is just after the start of the sleep.
+    """
     tick_ns, sleep = state.last_tick.received_ns if state.last_tick else 0, state.last_sleep
     return sleep.since_ns + 1 if sleep and sleep.until_ns == tick_ns <= sleep.since_ns + _NAP_NS else tick_ns

@@ -24,12 +24,15 @@ Members = Mapping[str, ListedMember]
 
 
 def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
-    """Remember what happened to a member."""
+    """Return the state with `change` appended to `changes`, of which the last 200 are kept. `members` is unchanged."""
     return replace(state, changes=(*state.changes[1 - _MAX_CHANGES :], change))
 
 
 def forget_old_changes(state: ClusterState) -> ClusterState:
-    """Forget the changes that no rule needs any more."""
+    """Return the state without the `changes` that are older than `KEPT_CHANGES_NS`.
+
+    A "dropped" change is kept for as long as its node is in `state.members`.
+    """
     kept = tuple(
         change
         for change in state.changes
@@ -39,7 +42,13 @@ def forget_old_changes(state: ClusterState) -> ClusterState:
 
 
 def after_peer_change(state: ClusterState, change: PeerChange, observation: Observation) -> ClusterState:
-    """Apply a pushed membership change, unless it is known, or there would be too many members."""
+    """Return the state with a member added or removed, and with the change recorded in `changes`.
+
+    Args:
+        state: Returned unchanged if it already reflects the change, has no members yet, or would exceed `MAX_MEMBERS`.
+        change: The membership change that a server pushed.
+        observation: The message, which gives the change its time.
+    """
     kind, node, members = change.event_type.lower(), change.peer_id, state.members
     if kind == "added" and node and node not in members and 0 < len(members) < MAX_MEMBERS:
         members = {**members, node: ListedMember(node, change.peer_address or "")}

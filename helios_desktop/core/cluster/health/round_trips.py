@@ -94,19 +94,31 @@ def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the last intervals if their round trips have been slow for some time; otherwise none."""
+    """Return the trailing slow intervals, if they are at least two and cover `LASTS_NS`; otherwise an empty sequence.
+
+    Args:
+        intervals: The intervals of one follower from `find_intervals`, oldest first.
+    """
     slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
     return slow if len(slow) >= _MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
 
 
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
-    """Return whether the last round trips were below `below_ms`, with enough responses for a current median."""
+    """Return whether the typical round trip of a link is known to be below `below_ms` in the last two intervals.
+
+    `intervals` are one follower's, from `find_intervals`. With fewer than 50 responses in total, the median is not
+    current, and the result is False.
+    """
     is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
     return is_current and all(0 < interval.typical_ms < below_ms for interval in intervals[-_MIN_SLOW:])
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the intervals with failures if requests keep failing while others work; otherwise none."""
+    """Return the intervals with failed requests if a link shows packet loss; otherwise an empty sequence.
+
+    `intervals` are one follower's, from `find_intervals`. At least four must have both failures and responses, and the
+    last failure must be less than `LASTS_NS` before the end of the last interval.
+    """
     failing = [interval for interval in intervals if interval.failed > 0]
     is_lossy = sum(interval.answered > 0 for interval in failing) >= _MIN_LOSSY
     return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < LASTS_NS else ()

@@ -61,7 +61,11 @@ def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
 
 
 def is_behind(evidence: Evidence, node: str) -> bool:
-    """Return whether committed entries wait to be applied: 0.15 s of work in three statuses, or one for a second."""
+    """Return whether the member is slow to apply committed entries, according to its last three statuses.
+
+    Either each status has a backlog of at least `MIN_BACKLOG` entries and 0.15 s of work (0.05 s while writes are
+    already slow), or twice in a row an entry was still not applied at the next status. False with fewer statuses.
+    """
     last = statuses_of(evidence, node)[-3:]
     if len(last) < 3:
         return False
@@ -112,7 +116,11 @@ def piles_up(evidence: Evidence, node: str) -> bool:
 
 
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
-    """Return how long writes wait on average (Little's law); 0 unless several waited three times in a row."""
+    """Return how long the writes of the clients of `nodes` wait on average, in seconds (Little's law).
+
+    The result is 0 if no entries are applied, or too few writes were pending in the last three measurements: each total
+    must reach `MIN_WAITING`, and the median must exceed one write per node.
+    """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     totals = [
         sum(at_once)
@@ -125,7 +133,10 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 
 
 def slow_wait_s(evidence: Evidence) -> float:
-    """Return the wait from which writes are slow. A write through a follower needs two usual round trips anyway."""
+    """Return the threshold in seconds from which `waiting_s` means slow writes.
+
+    The threshold is 0.5 s plus two usual round trips between members, which a write through a follower needs anyway.
+    """
     known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     history = evidence.state.writes
@@ -142,9 +153,10 @@ def twice(evidence: Evidence, node: str, field: str) -> bool:
 
 
 def keeps_failing(evidence: Evidence, node: str) -> bool:
-    """Return whether writes wait and fail, and not only the last ones from before a repair.
+    """Return whether the member's last two measurements have failed writes, and a backlog that is not draining.
 
-    etcd also counts a write as failed if its client cancels it, however soon.
+    Failures alone are not enough. They can date from before a repair, and etcd also counts a write as failed if its
+    client cancels it, however soon.
     """
     if not twice(evidence, node, "failed"):
         return False

@@ -41,7 +41,7 @@ _REACHABILITY_PAIRS: Final = frozenset({("node_unreachable", "node_reachable"), 
 
 
 class Facet(NamedTuple):
-    """The values of an event that a filter can select without reading the event."""
+    """The `type`, `node` and `observer` of an `Event`, by which a filter can select without reading the event."""
 
     type: str
     node: str
@@ -225,7 +225,13 @@ class Relation(IntEnum):
 
 
 class RelatedEvent(Struct, frozen=True, gc=False):
-    """An event near another one, with its number."""
+    """An event that happened near the event being inspected.
+
+    Attributes:
+        number: The number of `event` in the `EventLog`.
+        event: The nearby event.
+        relation: How `event` is related to the inspected event.
+    """
 
     number: int
     event: Event

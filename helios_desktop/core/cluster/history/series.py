@@ -335,7 +335,7 @@ class Series:
         self.version += 1
 
     def shift(self, by_s: float) -> None:
-        """Move all samples in time."""
+        """Add `by_s` seconds to the times of all samples and gaps, in place."""
         np.frombuffer(self._times)[:] += by_s
         self._breaks_s = [break_s + by_s for break_s in self._breaks_s]
         self.last_s += by_s
@@ -399,7 +399,7 @@ class SeriesStore:
         self._series[key] = series
 
     def shift(self, by_s: float) -> None:
-        """Move all samples in time."""
+        """Add `by_s` seconds to the times of all samples and gaps of every series, in place."""
         for series in self._series.values():
             series.shift(by_s)
 

@@ -60,7 +60,15 @@ class Statement(NamedTuple):
 
 
 class TimelineMark(NamedTuple):
-    """A moment of an incident. Its number is its position plus one, in the list and above the graphs."""
+    """A moment of an incident, numbered from 1 by its position in `IncidentDescription.marks`.
+
+    The list and the graphs show the same number.
+
+    Attributes:
+        at_ns: The time, in nanoseconds since the Unix epoch.
+        what: What happened.
+        more: The less important rest of the text, or "".
+    """
 
     at_ns: int
     what: str

@@ -157,7 +157,7 @@ def _interpreted(incident: Incident, tick: TickFindings, *, is_current: bool) ->
 
 
 def open_incident_events(state: ClusterState) -> Iterator[Event]:
-    """Yield an event for each open incident, as if it had been noticed only now."""
+    """Yield events for the open incidents as if the last tick had opened them; nothing before the first tick."""
     if state.last_tick is not None:
         yield from _changes((), state.open_incidents, state.last_tick)
 

@@ -22,7 +22,7 @@ MAX_MESSAGE_LENGTH: Final = 16_000
 
 
 def with_clues(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with the evidence of this tick."""
+    """Return the incident with its `clues` extended from the tick's findings that match its open spans."""
     own = {span.key for span in incident.spans if span.is_open}
     found = (
         replace(clue, at_ns=clue.at_ns or span.since_ns)
@@ -34,7 +34,10 @@ def with_clues(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with what is known about writes at this tick, if its trouble lasts."""
+    """Return the incident with `saw_outage`, `wrote`, `slow_s` and `unknown_s` updated from the tick.
+
+    Call this once per tick, because each call counts as one second. An incident with `over_ns` is returned unchanged.
+    """
     if incident.over_ns is not None:
         return incident
     writes, rises = tick.facts.writes.writes, tick.facts.state.writes.rises
@@ -50,7 +53,10 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with the fewest votes so far, and with its elections."""
+    """Return the incident with `votes`, `new_leader` and the clues about elections updated from the tick.
+
+    `votes` keeps the lowest number of voters that were left at any tick of the incident.
+    """
     facts, evidence = tick.facts, tick.facts.evidence
     left = sum(not facts.members[node].is_lost for node in evidence.voters)
     # Members without a log may be down as well, unless there is a leader.

@@ -50,7 +50,11 @@ class TickFindings:
                 self.findings.append((span, finding))
 
     def continued(self, span: Span) -> Span:
-        """Return a span as it is after this tick. Missing data does not end a span."""
+        """Return an earlier span, extended if its rule has fired again at this tick, and otherwise closed.
+
+        Missing data does not end a span: the span is returned unchanged if the current reports could not show its
+        fault. A closed span is also returned unchanged.
+        """
         if not span.is_open:
             return span
         gap_ns = max(0, self.now_ns - span.last_ns)
@@ -78,7 +82,7 @@ class TickFindings:
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def remembered(self) -> tuple[Span, ...]:
-        """Return `ClusterState.recent_findings` after this tick."""
+        """Return the new `ClusterState.recent_findings`: the latest spans per rule and member, up to 10 min old."""
         recent = self.facts.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
         for span in self.spans.values():

@@ -165,7 +165,11 @@ def _subscribe(traffic: Traffic, wanted: frozenset[Topic], now_ns: int) -> Traff
 
 
 def close_connection(observer: ObserverState) -> ObserverState:
-    """Reset what was only true for the connection that ended."""
+    """Return the observer as it is after its connection has ended. This does no I/O.
+
+    The observer becomes stale, its subscriptions are unconfirmed, and `opened_ns`, `is_catching_up` and `raft_disabled`
+    are cleared. The report, the counts and the connection's phase are kept.
+    """
     topics = {
         topic: replace(known, is_confirmed=False) if known.is_confirmed else known
         for topic, known in observer.traffic.topics.items()
@@ -231,7 +235,7 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
-    """Append a gap. If there are too many, the oldest one that has ended is dropped."""
+    """Return `gaps` with `gap` appended. Beyond `MAX_SPANS`, the oldest ended gap is dropped, or else the oldest."""
     if len(gaps) < MAX_SPANS:
         return (*gaps, gap)
     oldest = next((at for at, known in enumerate(gaps) if known.until_ns is not None), 0)

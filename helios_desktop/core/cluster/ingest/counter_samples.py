@@ -29,7 +29,10 @@ _TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
 
 
 def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
-    """Return whether two statuses are far enough apart for a rate. Entries are committed in bursts."""
+    """Return whether `passed_ns`, the time between two statuses, is at least half of the server's status period.
+
+    A shorter interval gives no useful rate, because entries are committed in bursts.
+    """
     return passed_ns >= observer.capabilities.status_period_ns // 2
 
 
@@ -53,7 +56,11 @@ def _is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) ->
 
 
 def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | None:
-    """Return the last latency if it still holds. A node that has become a follower since sends no RPCs any more."""
+    """Return the server's last reported latency; None if there is none, or it is outdated at `now_ns`.
+
+    A latency is outdated if its connection or process has ended, statuses are overdue, or the node has since become a
+    follower, which sends no RPCs.
+    """
     latency, role = observer.report.latency, observer.report.role
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
         return None
@@ -61,7 +68,11 @@ def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | 
 
 
 def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric]:
-    """Return the metrics whose last values still hold. One that later messages lack may be unchanged, or deleted."""
+    """Return the server's custom metrics that are still current at `now_ns`, by name.
+
+    The result is empty if the connection or process that reported them has ended, reports are overdue, or the topic is
+    turned off. A metric that messages have lacked for 7.5 s is left out, because it may have been deleted.
+    """
     metrics, lacking_ns = observer.report.metrics, observer.report.lacking_metrics_ns
     if metrics is None or not _is_present(metrics, observer, now_ns):
         return {}
@@ -76,7 +87,13 @@ def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric
 
 
 def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
-    """Return `after` with new samples, if some are due for what it has reported since `before`."""
+    """Return `after` with updated samples of the commit index, the latency and the counters, for rates and means.
+
+    Args:
+        before: The observer before the observation.
+        after: The observer with the new report. Only the parts that the observation replaced are sampled.
+        now_ns: When the observation was received.
+    """
     if after.report.status is not before.report.status:
         after = _sample_commits(before, after, now_ns)
     if after.report.latency is not before.report.latency:
@@ -85,7 +102,10 @@ def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) ->
 
 
 def sample_resting(observer: ObserverState, now_ns: int) -> ObserverState:
-    """Return the observer with new samples of the counters that have not changed; the same object if none is due."""
+    """Return the observer with its `counter_samples` renewed after 7.5 s, so that an idle counter gets a rate of 0.
+
+    Call this at each tick. Samples of outdated metrics are dropped. If nothing changes, `observer` itself is returned.
+    """
     return _sample(observer, now_ns, is_reported=False)
 
 

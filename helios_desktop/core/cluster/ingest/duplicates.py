@@ -50,7 +50,12 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
 
 
 def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
-    """Return the event that completes an earlier one about the same change, or `pushed` itself if it is a new one."""
+    """Merge a pushed event with the event in `state.pending_events` that is about the same change.
+
+    Returns:
+        The merged event, which has the earlier event's time, and the earlier event in `completes`.
+        `pushed` itself if there is no such event within `SAME_CHANGE_WITHIN_NS`.
+    """
     key = _key(pushed) if state.pending_events else None
     known = None if key is None else state.pending_events.get(key)
     if known is None or pushed.at_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS:

@@ -81,7 +81,14 @@ def clock_changed(observation: Observation) -> Event | None:
 
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
-    """Return an event for a connection that has just become stale, if its status messages are subscribed to."""
+    """Return a `status_timeout` event for an observer that has become stale at the tick `observation`.
+
+    This function does not check whether the timeout was already reported.
+
+    Returns:
+        The event; None if the observer is not stale, its node is unknown or reported as stopped, or the Status topic
+        is turned off or was only just turned on.
+    """
     if not observer.freshness.is_stale or observer.node is None or not observer.traffic.topics[Topic.STATUS].requested:
         return None
     if observer.report.stopped is not None:

@@ -47,7 +47,12 @@ def next_mean(known: IntervalMean, old: Stats | None, new: Stats) -> IntervalMea
 
 
 def mean_text(observer: ObserverState, rpc: str) -> str:
-    """Return how the last mean of a kind of RPC follows from two messages of this server; "" if there is none."""
+    """Return the calculation behind the last `IntervalMean.mean_ms` as text for the user; "" if there is no mean.
+
+    Args:
+        observer: The server whose latency messages give the mean.
+        rpc: The kind of RPC as the server names it, such as `append_entries`.
+    """
     mean, latency = observer.interval_means.get(rpc, IntervalMean()), observer.report.latency
     new = None if latency is None else (latency.value.aggregated or {}).get(rpc)
     if new is None or mean.earlier is None or mean.mean_ms is None:

@@ -56,5 +56,5 @@ ADVISERS: Final[dict[str, Adviser]] = {}
 
 
 def adviser_of(observers: Iterable[ObserverState]) -> Adviser:
-    """Return the adviser for the cluster of these servers."""
+    """Return the adviser of the first observer whose source is in `ADVISERS`; otherwise a plain `Adviser`."""
     return next((ADVISERS[observer.source] for observer in observers if observer.source in ADVISERS), Adviser())

@@ -37,5 +37,8 @@ _COMMON_RULES: Final = tuple(RULES.values())
 
 
 def rules_for(source: str) -> Sequence[Rule]:
-    """Return the rules that apply to a key of `SOURCES`. Those of a plugin do not apply to Helios."""
+    """Return the rules to evaluate for a source, such as `ClusterState.source`.
+
+    A source in `ADVISERS` gets all registered rules. Any other source, such as Helios, gets no rules of plugins.
+    """
     return tuple(RULES.values()) if source in ADVISERS else _COMMON_RULES

@@ -62,5 +62,8 @@ class Facts:
         return None
 
     def during_loss(self, node: str, cause: str) -> Span | None:
-        """Return a finding of this cause that was made since the member was lost."""
+        """Return a finding that the rule named `cause` has made about `node` since the member was lost; else None.
+
+        `node` must be a key of `members`. The loss began at the member's `MemberHealth.since_ns`.
+        """
         return self.recent(node, cause, self.now_ns - (self.members[node].since_ns or self.now_ns))

@@ -28,7 +28,11 @@ def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
 
 
 def unknown_members(facts: Facts, node: str) -> list[str]:
-    """Return the nodes that a member does not list, although another one does, or they were added and not removed."""
+    """Return the sorted ids that are missing from the member list of `node`.
+
+    An id is expected if another member lists it or it was recently added, unless it was removed since. The result is
+    empty if the server replicates membership changes, or `node` has no valid list.
+    """
     lists = {
         other: {member.id for member in observer.report.members.value}
         for other, observer in facts.evidence.valid.items()

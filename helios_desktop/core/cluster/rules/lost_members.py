@@ -48,7 +48,10 @@ def is_awaited(facts: Facts, node: str) -> bool:
 
 
 def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
-    """Yield the members that were started and are lost in this way."""
+    """Yield the members with this reachability, except members that have never run (`is_awaited`).
+
+    Nothing is yielded while two nodes claim the same id.
+    """
     if facts.evidence.duplicates:
         return  # each report can be about the wrong member
     for node, member in facts.members.items():

@@ -43,7 +43,10 @@ class Scope(Enum):
 
 
 class ToolQuery(StrEnum):
-    """For `Step.command`: what the cluster's own tool is asked. Its `Adviser` knows the command, if there is one."""
+    """A placeholder for `Step.command` that stands for a query with the cluster's own command line tool.
+
+    The cluster's `Adviser` replaces the placeholder with the command, if there is one.
+    """
 
     MEMBER_LIST = "{member_list}"
     STATUS = "{status}"
@@ -116,12 +119,16 @@ Condition = Callable[[Facts], Iterable[Finding]]
 
 
 def takes_part(facts: Facts, node: str) -> bool:
-    """Return whether the member is known to take part in the cluster."""
+    """Return whether `node`, a key of `facts.members`, is `Reachability.REACHABLE`. Unknown counts as False."""
     return facts.members[node].reachability is Reachability.REACHABLE
 
 
 def is_back(facts: Facts, node: str) -> bool:
-    """Return whether a member that was silent is seen again, or writes refute that all the missing members are lost."""
+    """Return whether there is evidence that a lost member has returned. Suitable for `Rule.can_see`.
+
+    `node`, a key of `facts.members`, must no longer count as lost. It must also be reachable or have a valid report,
+    unless a write proves that one of the missing members is back (`is_any_back`).
+    """
     if facts.members[node].is_lost:
         return False
     losses = (span for span in facts.state.recent_findings if span.is_lost and span.node in facts.members)
@@ -134,12 +141,20 @@ def _is_seen(facts: Facts, node: str) -> bool:
 
 
 def is_measured(facts: Facts, node: str) -> bool:
-    """Return whether the member takes part, and its metrics are current."""
+    """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
+
+    A measurement is current for 3.5 s times the slowdown of polling, unless the server refuses connections. `node` must
+    be a key of `facts.members`.
+    """
     return takes_part(facts, node) and bool(facts.evidence.measurements(node))
 
 
 def has_round_trips(facts: Facts, node: str) -> bool:
-    """Return whether the member takes part, and the leader has reported its requests to it several times."""
+    """Return whether a member is `Reachability.REACHABLE`, and the leader has request statistics of its link.
+
+    The link needs at least two intervals in `find_intervals`. For the leader itself, any link counts. `node` must be a
+    key of `facts.members`. Suitable for `Rule.can_see`.
+    """
     leader = facts.leadership.leader
     links = find_intervals(facts.evidence, leader, facts.members)
     return takes_part(facts, node) and any(len(found) > 1 for peer, found in links.items() if node in (peer, leader))
@@ -239,7 +254,12 @@ class Rule:
         return bool(facts.evidence.valid) and (node not in facts.members or self.can_see(facts, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
-        """Return the variant for the latest kind of clue that was found for the cluster, or for all of `nodes`."""
+        """Return the entry of `variants` that an incident's clues select; an empty `Variant` if they select none.
+
+        Args:
+            clues: The last matching clue wins. Its kind is the rule's name, a colon, and a key of `variants`.
+            nodes: The affected members. Each must have a clue of that kind, unless the clue is about the cluster.
+        """
         for clue in reversed(clues):
             cause, _colon, suffix = clue.kind.partition(":")
             covered = {other.node for other in clues if other.kind == clue.kind}

@@ -7,5 +7,8 @@ from helios_desktop.core.model.report import MemberReport, MemberStatus
 
 
 def unchanged(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:
-    """Return the last statuses that have the same value as the very last one, oldest first."""
+    """Return the trailing run of `report.statuses` for which `value` gives the same result, oldest first.
+
+    The latest status is included, so the list is only empty if there is no status.
+    """
     return list(takewhile(lambda status: value(status) == value(report.statuses[-1]), reversed(report.statuses)))[::-1]

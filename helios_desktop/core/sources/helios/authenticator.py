@@ -59,13 +59,20 @@ class Tokens:
                 self.renew_ns = self._expires_soon_ns = self.expires_ns - int(RENEW_BEFORE_EXPIRY_S * NS)
 
     def needs_login(self, now_ns: int) -> bool:
-        """Return whether a token must be fetched before connecting: there is none, or it expires soon."""
+        """Return whether a token must be fetched before connecting: there is none, or it expires soon.
+
+        Without a username to log in with, the result is always False.
+        """
         if not self._has_login:
             return False
         return not self.token or (self._expires_soon_ns is not None and now_ns >= self._expires_soon_ns)
 
     def should_renew(self, now_ns: int) -> bool:
-        """Return whether to renew the token before a reconnect, although it may still be valid."""
+        """Return whether to renew the token before a reconnect, although it may still be valid.
+
+        True if the user supplied the token, or it is at least `FRESH_TOKEN_S` old. Always False without a username,
+        and after a renewal has failed permanently.
+        """
         if not self._has_login or self._has_given_up:
             return False
         return self._received_ns is None or now_ns - self._received_ns >= int(FRESH_TOKEN_S * NS)
@@ -83,7 +90,10 @@ class Tokens:
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
     def explain_refusal(self, failure: Failure, now_ns: int) -> Failure:
-        """Return why the gateway has refused a request with the present token."""
+        """Return the `failure` of a refused request with a diagnosis: the token is missing, expired or refused.
+
+        An existing diagnosis stays. If there is a username but no token, the result says that no login path was found.
+        """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
         has_expired = self.expires_ns is not None and self.expires_ns <= now_ns
@@ -155,7 +165,7 @@ class Authenticator:
         return self._request is not None
 
     def is_current(self, number: int) -> bool:
-        """Return False for the late response to an older request."""
+        """Return whether `number` is that of the `LogIn` or `Refresh` in progress, and not of an older request."""
         return self._request is not None and self._request.number == number
 
     def fetch_token(self) -> LogIn | Refresh | None:

@@ -124,7 +124,7 @@ class GatewayClient:
         await self._http.close()
 
     async def log_in(self, path: str) -> LoginAnswer:
-        """Request a token with username and password.
+        """Request a token at the URL path `path`, with the endpoint's username and password. Raises `CallError`.
 
         A proxy that blocks this machine refuses a request without a password too, and a gateway does not. While it
         does, the password is not sent again, so that frequent retries cannot lock the account.

@@ -157,7 +157,10 @@ class Connection:
         return effects
 
     def accept_frame(self, epoch: int, now_ns: int) -> bool:
-        """Restart the receive timeout. Return False if the frame must be dropped, because its socket is unwanted."""
+        """Return whether to use a frame from the WebSocket numbered `epoch`. Call it for each received frame.
+
+        An accepted frame restarts the receive timeout. Frames of an older or unwanted socket are not accepted.
+        """
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
             return False

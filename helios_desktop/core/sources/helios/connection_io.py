@@ -44,7 +44,10 @@ _decode_numbers: Final = msgspec.json.Decoder(_NumberedMessage).decode
 
 
 def parse_resume_cursor(text: str) -> ResumeCursor | None:
-    """Return the position of a message; None if its gateway does not number them, like the Go gateway."""
+    """Return the cursor from the `boot` and `seq` of a message's JSON text.
+
+    The result is None if they are invalid or missing, as in messages of the Go gateway.
+    """
     try:
         message = _decode_numbers(text)
     except DECODE_ERRORS:
@@ -210,7 +213,7 @@ class StartRead:
 
     @property
     def source(self) -> str:
-        """The `source` of an observation with the response."""
+        """The `Observation.source` under which the response is recorded. It names the resource, and any histogram."""
         return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 

@@ -94,7 +94,7 @@ class RestCall(StrEnum):
 
     @property
     def source(self) -> str:
-        """The `source` of an observation with the response."""
+        """The `Observation.source` under which the response is recorded: `GET` and the URL path."""
         return f"GET {self.value}"
 
 

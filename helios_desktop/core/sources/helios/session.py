@@ -130,7 +130,15 @@ class LiveSocket:
             await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
 
     async def receive(self, ws: aiohttp.ClientWebSocketResponse, gateway: GatewayClient) -> str | aiohttp.WSMessage:
-        """Return the next message of `ws` or `successor`, without secrets; or else the frame that has ended it."""
+        """Wait for the next message of a socket.
+
+        Args:
+            ws: `self.ws` or `self.successor`.
+            gateway: Redacts the secrets in the message.
+
+        Returns:
+            The message's text; or aiohttp's close or error frame, for `close_reason`, if the socket has ended.
+        """
         while (message := next(self.unread.get(ws, iter(())), None)) is None:
             frame = await ws.receive()
             if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
@@ -243,6 +251,10 @@ class HeliosSession:
         """Poll exactly these types of messages over REST while connected. Cheap to repeat.
 
         Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.
+
+        Args:
+            messages: The types of messages to request, such as `Latency`.
+            histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
         """
         poll = Poll(calls_for(messages), histograms)
         if poll != self._polled:

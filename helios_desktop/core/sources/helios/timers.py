@@ -80,7 +80,7 @@ class SocketLiveness:
         self.opened_ns = self._last_frame_ns = self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: int) -> None:
-        """Detect a suspension: this is called for everything that happens to the connection."""
+        """Set `resumed_ns` if the last call is so long ago that this machine must have slept. Call it per input."""
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
         self._last_activity_ns = now_ns

@@ -20,7 +20,7 @@ _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
 class Texts(NamedTuple):
-    """The parts of a `FailureMessage`, which can contain `{server}`."""
+    """The template of a `FailureMessage`. In each text, `{server}` stands for a noun such as "gateway"."""
 
     title: str
     next_step: str
@@ -299,7 +299,7 @@ class FailureTexts:
 
 
 def add_failure_texts(texts: FailureTexts) -> None:
-    """Make `explain` use these texts."""
+    """Register a plugin's messages for `explain`, for the whole process. They replace messages with the same keys."""
     MESSAGES.update(texts.messages)
     _MEMBER_MESSAGES.update(texts.member_messages)
     _DIAGNOSED.update(texts.diagnosed)

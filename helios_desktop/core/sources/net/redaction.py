@@ -82,9 +82,11 @@ class Redactor:
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
     def error(self, text: str, kept: Collection[str | None] = ()) -> str:
-        """Return an error, or a message that was not understood, without secrets of any length.
+        """Redact secrets of any length in an error, or in a message that was not understood, and return the result.
 
-        JSON remains valid unless it is very long, and its strings that are in `kept` stay as they are.
+        Args:
+            text: Plain text or JSON. JSON remains valid, unless it is very long and so is truncated.
+            kept: JSON strings to leave unchanged, even if they contain a secret.
         """
         if not self.finds_secret(text):
             return text

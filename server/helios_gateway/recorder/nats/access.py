@@ -17,7 +17,10 @@ class NatsAccess:
 
     @property
     def replicas(self) -> int:
-        """The number of replicas: 3 or 1, because two would lose their quorum with one failure."""
+        """The number of replicas for new buckets: 3 with at least three `servers`, otherwise 1.
+
+        Two replicas would lose their quorum with one failure.
+        """
         return 3 if len(self.servers) >= 3 else 1
 
 

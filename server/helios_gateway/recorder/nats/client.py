@@ -176,7 +176,13 @@ class NatsConnection:
             self.error = error
 
     def explain(self, error: Exception, *, is_alone: bool = True) -> str:
-        """Return sentences for the user about a failure. If not `is_alone`, only JetStream fails."""
+        """Return sentences for the user with the state, the cause and the next step, without password or token.
+
+        Args:
+            error: Why NATS cannot be used.
+            is_alone: True says that the recorder runs standalone. False says only that it cannot store alerts and
+                recordings, for a failure of JetStream alone.
+        """
         reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
         if isinstance(error, PlainTextError):
             advice = "Use tls://, or set allows_plain_text = true for each cluster in profiles.toml."

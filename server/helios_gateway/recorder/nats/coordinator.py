@@ -79,7 +79,11 @@ class Peers:
             self._seen[name] = data, now_s
 
     def expire(self, now_s: float) -> None:
-        """Forget the silent recorders. Call it once per renewal: a longer pause is a stall here, and does not count."""
+        """Remove from `live` the recorders that have not renewed their key for `EXPIRY_S`, and update `changed`.
+
+        Call this every `RENEWAL_S`. Time beyond two such periods between calls is a stall of this process, and does not
+        count against the other recorders.
+        """
         stalled_s, self._checked_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S), now_s
         for name, (data, seen_s) in tuple(self._seen.items()):
             is_alive = now_s - seen_s - stalled_s < EXPIRY_S
@@ -122,7 +126,7 @@ class Coordinator:
         self._echo_s = self._stored_s = math.inf
 
     async def run(self) -> None:
-        """Watch this recorder's share until cancelled. Further calls return at once."""
+        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
         if self._is_running:
             return
         self._is_running = True
@@ -141,7 +145,7 @@ class Coordinator:
             await self._leave()
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the other recorders that watch a cluster, the best first."""
+        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
         return watchers(cluster, self._peers.live)
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:

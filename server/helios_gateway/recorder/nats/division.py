@@ -57,7 +57,14 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 
 
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
-    """Return the recorders that watch the cluster, the best first. The first one holds the lease for its alerts."""
+    """Return the names of the recorders that watch a cluster. The first holds the lease for the cluster's alerts.
+
+    The highest `Standing` comes first, and rendezvous hashing breaks ties.
+
+    Args:
+        cluster: The cluster's name in NATS, from `shared_name`.
+        live: What each live recorder has published, by the recorder's name.
+    """
     names = (name for name, presence in live.items() if cluster in presence.watched)
     return sorted(names, key=lambda name: (live[name].watched[cluster], _rank(name, cluster)), reverse=True)
 

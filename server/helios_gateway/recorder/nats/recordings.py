@@ -55,7 +55,10 @@ class _Span(NamedTuple):
 
 
 class SharedRecordings:
-    """The recordings of all clusters. `cluster` is a name in NATS, and hours are counted from the epoch."""
+    """Stores the recordings of all clusters in NATS, as one object per cluster and hour. Keep `run` running.
+
+    In all methods, `cluster` is a result of `shared_name`, and hours are counted from the epoch.
+    """
 
     def __init__(self, connection: NatsConnection) -> None:
         self._nats = connection
@@ -65,7 +68,12 @@ class SharedRecordings:
 
     @contextmanager
     def storing(self, cluster: str, journal: Path) -> Iterator[None]:
-        """Let `run` store each hour that ends within this context, and the unfinished one afterwards."""
+        """Let `run` upload each hour of the journal that ends within the `with` block, and the last part afterwards.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster.
+        """
         self._watched[cluster] = journal
         try:
             yield
@@ -74,7 +82,12 @@ class SharedRecordings:
             self._add(cluster, journal, 1)
 
     def add_last_day(self, cluster: str, journal: Path) -> None:
-        """Let `run` store what NATS lacks of the last day."""
+        """Queue the last day of a journal, so that `run` uploads the parts that NATS lacks.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster. Nothing happens if the file is missing.
+        """
         if journal.exists():
             self._add(cluster, journal, _HOURS)
 
@@ -83,7 +96,10 @@ class SharedRecordings:
         self._pending.update((hour - back, cluster, journal) for back in range(past_hours + 1))
 
     async def run(self) -> None:
-        """Store the hours that are due, the latest first, until cancelled."""
+        """Upload the hours that `storing` and `add_last_day` have queued, the latest first, until cancelled.
+
+        Failed uploads are logged and retried.
+        """
         running = time.time_ns() // HOUR_NS
         while True:
             await asyncio.sleep(_PERIOD_S * random.SystemRandom().uniform(0.5, 1.5))

@@ -58,12 +58,16 @@ class SharedAlerts:
 
     @property
     def is_stored(self) -> bool:
-        """Whether NATS has all that the notifier knows."""
+        """Whether NATS is known to have the notifier's current `shared_log`; False outside `sharing`."""
         return self._notifier is not None and self._notifier.shared_log == self._stored
 
     @asynccontextmanager
     async def sharing(self, notifier: Notifier) -> AsyncIterator[None]:
-        """Share the log of this notifier within the context. Call `check` regularly."""
+        """Synchronise the notifier's `shared_log` with the cluster's key in NATS, within the `async with` block.
+
+        The key is read at the start, in the background. Call `check` regularly to write changes, and pass each new
+        value of the key to `receive`. Failures of NATS are not raised.
+        """
         self._notifier = notifier
         self.invalidate()
         try:
@@ -75,16 +79,28 @@ class SharedAlerts:
             self._notifier, self.is_loading = None, True
 
     def check(self) -> None:
-        """Write the log if it has changed, or if the last attempt has failed."""
+        """Schedule a write of the notifier's `shared_log` to NATS if it has changed, or a read if one is outstanding.
+
+        Call this regularly within `sharing`. It neither waits nor raises: a background task does the work, and the next
+        call retries after a failure.
+        """
         if self._must_read or not self.is_stored:
             self._wake.set()
 
     def invalidate(self) -> None:
-        """Read the key again, because values may have been missed."""
+        """Make the next `check` read the notification log from NATS. Call it if updates may have been missed."""
         self._must_read, self._stored = True, None
 
     def receive(self, data: bytes) -> bool:
-        """Merge a value of the key. Return whether it is complete; a damaged or incomplete one will be replaced."""
+        """Merge a notification log from NATS into the notifier's log. Does nothing outside `sharing`.
+
+        Args:
+            data: The packed value of the cluster's key; empty if the key has no value.
+
+        Returns:
+            True if `data` already has all that the notifier would write. False outside `sharing`, and for a damaged or
+            incomplete value, which the next `check` replaces.
+        """
         if self._notifier is None:
             return False
         try:
@@ -128,7 +144,16 @@ def is_finished(entry: SentAlert) -> bool:
 
 
 def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
-    """Return, as finished, the entries of an earlier run that are so old that the shared log has forgotten them."""
+    """Find the local alerts that are so old that the shared log has dropped them, so that they are not sent again.
+
+    Args:
+        own: The notification log that this recorder has kept from an earlier run.
+        shared: The notification log in NATS.
+
+    Returns:
+        The entries of `own` that `shared` lacks although it has at least `KEPT_ENTRIES` newer finished entries. They
+        are marked as resolved and delivered, to be merged into `own`.
+    """
     finished = [entry.active.since_ns for entry in shared.values() if is_finished(entry)]
     found: NotificationLog = {}
     for key, entry in own.items():

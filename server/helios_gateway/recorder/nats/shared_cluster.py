@@ -50,10 +50,10 @@ class CoordinatorView(Protocol):
     tasks: Tasks
 
     async def run(self) -> None:
-        """Watch this recorder's share."""
+        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the other recorders that watch a cluster."""
+        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
         """Send a request to another recorder, and return its response. See `Coordinator.ask`."""
@@ -89,34 +89,50 @@ class SharedCluster(ObservedCluster):
         self._description: dict[str, Any] = {}
 
     async def run(self) -> None:
-        """Run the coordinator, unless another of its clusters does."""
+        """Run the coordinator until cancelled. Return at once if another cluster has already started it."""
         await self._coordinator.run()
 
     @property
     def is_mine(self) -> bool:
-        """Whether this recorder is one of the watchers that the others rely on."""
+        """Whether this recorder checks the cluster's alerts: from its assignment until the hand-over is complete.
+
+        Also True for a standby without the lease. False if the cluster is only watched for local clients.
+        """
         return self._runs("alerts")
 
     def standing(self) -> Standing:
-        """Return how well this recorder knows the cluster."""
+        """Return whether this recorder knows the cluster's current state, and took it on over `WARM_S` ago."""
         monitor = self._monitor
         has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
         return Standing(has_data, time.monotonic() - self._mine_since_s > WARM_S)
 
     def resume(self) -> None:
-        """Watch the cluster if the last run left unfinished alerts, of which no other recorder may know."""
+        """Assign the cluster to this recorder if its notification log on disk has alerts whose end is undelivered.
+
+        Call this at the start of the process, because the other recorders may not know about these alerts.
+        """
         if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
             self.is_assigned = True
             self._coordinator.active.add(self)
             self.reconcile()
 
     def keep_watched(self) -> None:
-        """Watch the cluster for `LINGER_S`, without alerts unless it is assigned to this recorder."""
+        """Request a monitor for the next `LINGER_S` seconds. Call it repeatedly while a client needs live data.
+
+        The next `reconcile` starts the monitor. The request does not turn on alerts.
+        """
         self._needed_s = time.monotonic()
         self._coordinator.active.add(self)
 
     def reconcile(self) -> bool:
-        """Start or stop monitor and alerts, as the assignment and clients require. Return whether a monitor runs."""
+        """Start or stop the monitor and the alerting, according to `is_assigned` and `keep_watched`.
+
+        Call this regularly in the event loop. After an assignment ends, alerting continues until the other recorders
+        can take over the open alerts.
+
+        Returns:
+            Whether the monitor's task is running, even if it was just cancelled.
+        """
         self.shared_alerts.check()
         if self.is_assigned and not self.is_mine:
             self._mine_since_s = time.monotonic()
@@ -131,20 +147,30 @@ class SharedCluster(ObservedCluster):
         return self._runs("watch")
 
     def forget(self) -> None:
-        """Drop what is known, and report that the cluster is not watched here."""
+        """Reset the cluster's state and members, and send `Watching(is_watched=False)` to the listeners.
+
+        Call this only while no monitor runs. The journal is kept.
+        """
         self._monitor, self._state, self._last_tick_s = None, ClusterState(), math.inf
         self._members, self._running = (), frozenset()
         self._notify(Watching(is_watched=False))
 
     def readiness(self) -> ClusterReadiness:
-        """Return no checks for a cluster that other recorders are responsible for."""
+        """Return the checks of `ObservedCluster.readiness`, plus whether NATS can be used.
+
+        Once the coordinator has started, the result has no checks unless `is_mine`.
+        """
         if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]
         readiness = super().readiness()
         return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._coordinator.problem})
 
     def overview(self) -> dict[str, Any]:
-        """Return what the web page shows. For the cluster of others, it is built from their previous response."""
+        """Return the web page's data, in the format of `Overview.describe`, without waiting.
+
+        Unless `is_mine`, another recorder is asked in the background, and its last response is returned if it is
+        recent. Without any data, the result describes an unknown state and has `is_reading` set.
+        """
         if not self.is_mine:
             if not self._runs("overview"):
                 self._tasks["overview"] = self._coordinator.tasks.start(self._ask_for_overview())
@@ -154,7 +180,7 @@ class SharedCluster(ObservedCluster):
         return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
 
     def shared_overview(self) -> bytes:
-        """Return the data from which another recorder builds its page."""
+        """Return the `pack_overview` of the current state, as the response to another recorder's overview request."""
         monitor = self._monitor
         state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
@@ -172,7 +198,7 @@ class SharedCluster(ObservedCluster):
         return await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
 
     async def store_recording(self) -> None:
-        """Store the running hour in NATS, and the one before it. A failure is logged."""
+        """Flush the journal, and merge its current and previous hour into NATS. A failed upload is only logged."""
         await self._flush_recording()
         hour = time.time_ns() // HOUR_NS
         for recent in (hour, hour - 1):

@@ -222,7 +222,11 @@ class RaftCluster:
         return node
 
     def remove(self, node: str) -> None:
-        """Request the removal of a node, which is stopped once the removal is committed."""
+        """Request the removal of a node, which is stopped once the removal is committed.
+
+        Raises:
+            FaultError: The node does not exist, is already being removed, or is the last node.
+        """
         self._server(node)
         if (node, False) in self._membership_changes:
             raise FaultError("node", f"{node} is already being removed")
@@ -232,7 +236,14 @@ class RaftCluster:
         self._request_membership_change(node, is_add=False)
 
     def transfer_leadership(self, node: str | None) -> None:
-        """Ask the leader to transfer leadership to `node`, or to the follower with the longest matching log."""
+        """Ask the leader to transfer leadership. The transfer happens as the simulation advances.
+
+        Args:
+            node: The name of the new leader; None for the running follower with the longest matching log.
+
+        Raises:
+            FaultError: There is no leader, or the target is not another running voter.
+        """
         leader = self.leader
         if leader is None or leader.raft is None or leader.raft.leader_state is None:
             raise FaultError("node", "there is no leader")

@@ -46,7 +46,7 @@ class RunHistory:
         return bool(self._sessions)
 
     def started(self, now: float, term: int) -> None:
-        """Record the start of the process."""
+        """Record that the process started or restarted at `now` (simulated seconds), in the node's Raft `term`."""
         kind, reason = ("restart", f"after {self._sessions[-1].end_reason}") if self._sessions else ("start", "")
         self._sessions.append(SessionRecord(now))
         self._events.append(SimulatedUptimeEvent(now, kind, term, reason))
@@ -78,7 +78,7 @@ class RunHistory:
         self._events.append(SimulatedUptimeEvent(now, "crash" if reason == "crash" else "stop", term, reason))
 
     def to_record(self) -> UptimeRecord:
-        """Return the history."""
+        """Return the latest runs and events of the process, oldest first."""
         return UptimeRecord(tuple(self._sessions), tuple(self._events))
 
 
@@ -92,7 +92,11 @@ class RpcTimings:
         self.hung_since: deque[float] = deque(maxlen=10 * MAX_SAMPLES)
 
     def add(self, duration_s: float, now: float) -> None:
-        """Record a round trip that ended at `now`. Up to two timed-out requests also end, and are added to `waited`."""
+        """Record a successful round trip that ended at `now`, in simulated seconds.
+
+        The two oldest timed-out requests, if any, count as answered now in `RpcRecord.waited_s`. That imitates the Go
+        server, whose requests wait until the peer is back.
+        """
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
         self.count += 1
@@ -171,7 +175,7 @@ class RoundTrips:
         self._pending: dict[int, tuple[float, PeerTimings, RpcTimings]] = {}
 
     def request_sent(self, request: Request, now: float) -> None:
-        """Start the measurement of a request."""
+        """Start to time a request that is sent at `now`, in simulated seconds."""
         peer = self._peers.get(request.receiver)
         if peer is None:
             peer = self._peers[request.receiver] = PeerTimings()
@@ -216,5 +220,9 @@ class RoundTrips:
             del self._pending[request_id]
 
     def to_record(self, addresses: dict[str, str]) -> dict[str, PeerRecord]:
-        """Return the statistics per peer, sorted by name, for the peers in `addresses`."""
+        """Return the round-trip statistics by peer name, sorted. Call `expire` first.
+
+        Args:
+            addresses: The address of each peer to report, by name. Peers that got no request are left out.
+        """
         return {peer: self._peers[peer].to_record(addresses[peer]) for peer in sorted(self._peers) if peer in addresses}

@@ -24,12 +24,17 @@ class EventQueue:
         self._heap: list[tuple[float, int, Callable[..., None], object]] = []
 
     def schedule(self, at_s: float, action: Callable[[Argument], None], argument: Argument) -> None:
-        """Call `action(argument)` at `at_s`."""
+        """Let `run_until` call `action(argument)` when `now` reaches `at_s`, an absolute time in simulated seconds."""
         self._last_number += 1
         heappush(self._heap, (at_s, self._last_number, action, argument))
 
     def run_until(self, until_s: float, after_each: Callable[[], None] | None) -> None:
-        """Run all actions up to `until_s`, and call `after_each` after each of them."""
+        """Run the actions that are due up to and including `until_s`, then set `now` to that time.
+
+        Args:
+            until_s: An absolute time in simulated seconds, not before `now`.
+            after_each: Called after each action; None for no call.
+        """
         while self._heap and self._heap[0][0] <= until_s:
             self.now, _, action, argument = heappop(self._heap)
             action(argument)

@@ -184,7 +184,11 @@ class SimulatedNode:
         self._round_trips.connection_refused(request)
 
     def change_membership(self, voter: str, *, is_add: bool) -> bool:
-        """Call `Raft.change_membership`. Return False if the process is stopped."""
+        """Ask this node, as leader, to add (`is_add`) or remove the member named `voter`.
+
+        Returns:
+            True once the change is committed; until then, repeat the call. False also if the process is stopped.
+        """
         if self.raft is None:
             return False
         # A process that was never started cannot catch up before it becomes a voter.
@@ -196,7 +200,10 @@ class SimulatedNode:
         return is_done
 
     def update_timer(self) -> None:
-        """Schedule the server's deadline, if it is earlier than the one that is scheduled."""
+        """Schedule `Raft.tick` for the server's deadline, unless an earlier timer is set or the process is stopped.
+
+        Call this after each direct call of `raft` that can move the deadline.
+        """
         if self.raft is not None and self.raft.deadline < self._timer_s:
             # The deadline of a process that was frozen can be in the past.
             self._timer_s = at_s = max(self.raft.deadline, self._event_queue.now)
@@ -296,7 +303,7 @@ class SimulatedNode:
         self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))
 
     def snapshot_installed(self, snapshot: RaftSnapshot) -> None:
-        """Record the snapshot."""
+        """Add a snapshot that the leader has sent to the node's `snapshots`. `Raft` calls this; no event is added."""
         now = self._event_queue.now
         self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, None))
 

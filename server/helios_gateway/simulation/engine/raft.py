@@ -193,7 +193,11 @@ class Raft:
             self._campaign(now, is_transfer=True)
 
     def propose(self, put: Put) -> bool:
-        """Append a client's request, which the next heartbeat replicates. Return False if it is not accepted now."""
+        """Append a client's request to the log. The next heartbeat replicates it.
+
+        Returns:
+            False if this server is not the leader, or is transferring leadership. True does not mean committed.
+        """
         if self.leader_state is None or self.leader_state.transfer_target:
             return False
         self.storage.append(LogEntry(self.storage.term, put))

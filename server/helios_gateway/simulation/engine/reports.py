@@ -7,7 +7,15 @@ from msgspec import Struct
 
 
 class MetricView(Struct, frozen=True):
-    """A custom metric: a counter, a gauge or a histogram, whose value is its number of observations."""
+    """A custom metric of a simulated node.
+
+    Attributes:
+        type: "counter", "gauge" or "histogram".
+        help: What the metric measures.
+        value: The current value. For a histogram, the total number of observations.
+        labels: The label values by name; None without labels.
+        observations: The latest samples of a histogram, oldest first; None for the other types.
+    """
 
     type: str
     help: str
@@ -121,7 +129,14 @@ class PeerRecord(Struct, frozen=True):
 
 
 class PeerView(Struct, frozen=True):
-    """A peer in a node's configuration. Only a leader knows the indices."""
+    """A peer in a node's configuration.
+
+    Attributes:
+        id: The peer's name, such as "node2".
+        address: The peer's address, such as localhost:8002.
+        match_index: The highest log index that the peer is known to have; None unless the node is leader.
+        next_index: The index of the next entry to send to the peer; None unless the node is leader.
+    """
 
     id: str
     address: str

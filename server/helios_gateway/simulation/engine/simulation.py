@@ -130,7 +130,10 @@ class Simulation:
 
 
 class Clients:
-    """About 10 to 40 client sessions, a number that varies over time. Each sends one request at a time."""
+    """Simulates 10 to 40 client sessions that each send one write at a time to the leader, and report metrics.
+
+    The constructor schedules the work on the cluster's event queue, and replaces `cluster.on_committed`.
+    """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
         self._cluster = cluster

@@ -13,7 +13,10 @@ _MAX_SPANS: Final = 40  # two changes per second
 
 
 def dropouts_ns(facts: Facts, node: str) -> list[int]:
-    """Return when the member lately began to miss the present leader, and soon followed it again; oldest first."""
+    """Return the times at which a follower became a candidate, only to become a follower again; oldest first.
+
+    Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
+    """
     if facts.leadership.leader is None:
         return []
     since_ns = max(facts.now_ns - DROPOUTS_NS, facts.state.leaderships[-1].since_ns)
