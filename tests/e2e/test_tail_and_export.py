@@ -90,7 +90,7 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
     with path.open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
-    assert all(row["time"].endswith(("+01:00", "+02:00")) for row in rows)
+    assert all(row["time_zone"] in ("UTC+01:00", "UTC+02:00") for row in rows)
     assert f"{len(rows)} rows in {path}" in done.stderr
 
 

@@ -62,12 +62,15 @@ class Tasks:
 
     def __init__(self, failed: Callable[[BaseException], None] = report_error) -> None:
         self._failed = failed
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._running: set[asyncio.Task[Any]] = set()
         self._cancelled: set[asyncio.Task[Any]] = set()
 
     def start(self, coroutine: Coroutine[Any, Any, Any], name: str | None = None) -> asyncio.Task[None]:
         """Start a coroutine. The caller does not have to keep the returned task."""
-        task = asyncio.get_running_loop().create_task(coroutine, name=name)
+        if self._loop is None or self._loop.is_closed():
+            self._loop = asyncio.get_running_loop()  # kept, because Qt can call a slot while the loop pauses
+        task = self._loop.create_task(coroutine, name=name)
         self._running.add(task)
         task.add_done_callback(self._end)
         return task

@@ -222,8 +222,8 @@ class MainWindow(QMainWindow):
         """Stop all tasks and close all files. The window must not be used afterwards."""
         self._subscriptions.close()
         self.pacer.stop()
+        self.panels.close_files()  # first, so that they start no more tasks
         await self._tasks.close()
-        self.panels.close_files()
         await self.view.navigator.shut_down()
         self._start_controller.close()
 
