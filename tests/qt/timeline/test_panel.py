@@ -313,7 +313,7 @@ async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_wai
 async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: WindowDriver) -> None:
     await driver.errors(["disk full", "again", "again"])
     driver.click("disk full")
-    driver.click("3 times", Qt.KeyboardModifier.ShiftModifier)
+    driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
     user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
     assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")
