@@ -70,7 +70,8 @@ def test_references_to_the_wire_contract_are_valid() -> None:
 
 @pytest.mark.parametrize("name", ["architecture", "window", "wire"])
 def test_paths_and_names_in_the_pages_for_contributors_exist(name: str) -> None:
-    paths = [path for top in ("helios_desktop", "server", "tests") for path in (DOCS.parent / top).rglob("*")]
+    tops = ("helios_desktop", "server", "resources", "tests", "packaging")
+    paths = [path for top in tops for path in (DOCS.parent / top).rglob("*")]
     known_paths = "".join(f"{path.as_posix()}/\n" for path in paths)
     words = {word for path in paths if path.suffix == ".py" for word in re.findall(r"\w+", path.read_text("utf-8"))}
     quoted = re.findall(r"`([^`]+)`", (DOCS / f"contributing/{name}.md").read_text("utf-8"))
