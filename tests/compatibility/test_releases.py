@@ -80,7 +80,8 @@ async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, 
             await replay.seek(replay.first_ns + (replay.last_ns - replay.first_ns) * percent // 100)
             seen |= {incident.key for incident in replay.state.open_incidents}
             if replay.log.end > replay.log.first:
-                assert replay.log[replay.log.end - 1] == reader.event(replay.log.end - 1)
+                last = msgspec.structs.replace(replay.log[replay.log.end - 1], completes=None)  # which is not stored
+                assert last == reader.event(replay.log.end - 1)
         for stored in reader.notable_events("type = 'incident_resolved'"):
             assert (event := stored.event()) is not None
             # The duration of the fault is now rounded to whole seconds.
