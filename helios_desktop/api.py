@@ -166,18 +166,25 @@ async def connect(
 
     During an outage, its health is unknown, and `health.detail` says what each address does.
 
-    source:            an address like localhost:8080 or ssh://cp1, several separated by commas, or the name of a saved
-                       cluster, whose login is used
-    password, token:   either of the two, if the cluster needs a login
-    ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new files are used
-    insecure_skip_tls_verify: accept any certificate, so that anyone on the network path can pose as the cluster
-    metrics_port:      where the members of etcd have their metrics, 0 to try the usual ports
-    jump_host:         reach ssh:// through this host, as with `ssh -J`
-    allows_plain_text: send the password or the token unencrypted to another machine
-    ask:               answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing
-                       password. Without it, a connection that needs an answer fails
+    Args:
+        source: An address like localhost:8080 or ssh://cp1, several separated by commas, or the name of a saved
+            cluster, whose login is used.
+        username: The user, for a login with `password`.
+        password: The password, if the cluster needs a login.
+        token: A token to use instead of a password.
+        ca_file: The PEM file with the CA certificates for TLS. If this file or the next two are renewed, the new files
+            are used.
+        cert_file: The PEM file with the client certificate.
+        key_file: The PEM file with the key of the client certificate.
+        insecure_skip_tls_verify: Accept any certificate, so that anyone on the network path can pose as the cluster.
+        metrics_port: Where the members of etcd have their metrics; 0 tries the usual ports.
+        jump_host: Reach ssh:// through this host, as with `ssh -J`.
+        allows_plain_text: Send the password or the token unencrypted to another machine.
+        ask: Answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing password.
+            Without it, a connection that needs an answer fails.
 
-    Raises `ConnectError` if the cluster cannot be watched.
+    Raises:
+        ConnectError: The cluster cannot be watched.
     """
     options = SourceOptions(
         name=source,

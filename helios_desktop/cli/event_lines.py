@@ -61,7 +61,9 @@ def raw_line(frame: Observation, *, is_terminal: bool) -> str:
 class EventFormatter:
     """Formats events in aligned columns: time, severity, gateway and node, type, summary.
 
-    zone: the time zone; None means the local one
+    Args:
+        zone: The time zone; None for local time.
+        is_coloured: Whether to use terminal colours.
     """
 
     def __init__(self, zone: tzinfo | None, *, is_coloured: bool) -> None:

@@ -72,7 +72,10 @@ def recording_argument(callback: Callback) -> Callback:
 async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) -> AsyncIterator[Path]:
     """Yield a temporary recording of the logs, after printing the remarks about them. Raises `CommandError`.
 
-    options: those of the command. Its new file is checked first, since reading can take minutes
+    Args:
+        logs: The paths of the logs.
+        options: The command's options. Its output file (`path`, `overwrites`) is checked first, since reading can take
+            minutes.
     """
     if (out := options.get("path")) is not None:
         check_new_file(out, overwrites=options.get("overwrites", True))

@@ -77,8 +77,11 @@ async def open_cluster(
 ) -> AsyncIterator[LiveCluster]:
     """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
 
-    notifies: send its alerts to the webhook and the command in the settings
-    since:    its monitor begins with the logs since then; `zone` is that of a time of day
+    Args:
+        source: The command's SOURCE and its options.
+        notifies: Whether to send the cluster's alerts to the webhook and the command in the settings.
+        since: The monitor begins with the cluster's logs from this time on; None begins now.
+        zone: The time zone of a time of day in `since`; None for local time.
     """
     since_ns = None if since is None else past_ns(since, zone)
     settings = alert_settings(SettingsFile()) if notifies else None

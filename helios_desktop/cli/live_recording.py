@@ -32,10 +32,11 @@ _NO_LIMITS: Final = RetentionLimits(age_s=float("inf"), size_bytes=2**62, free_b
 class RecordingResult:
     """How a recording ended.
 
-    summary:      the summary for the end of the command
-    lost:         how many observations could not be saved
-    problem:      why recording stopped before the end; "" if it did not
-    damaged_file: where the file was moved that was damaged during the recording; None if there was none
+    Attributes:
+        summary: The summary for the end of the command.
+        lost: How many observations could not be saved.
+        problem: Why recording stopped before the end; "" if it did not.
+        damaged_file: Where the file was moved that was damaged during the recording; None if there was none.
     """
 
     result: CommandResult
@@ -68,11 +69,19 @@ async def record_live(
 ) -> RecordingResult:
     """Record in the new file `path` until the time is over, a signal arrives, or the first connection fails.
 
-    hint: what to do if the file cannot be written
-    is_patient: see `Watch`
+    Data is on the disk within a quarter of a second. If an outage lasts to the end, the file stays, and the result has
+    the error.
 
-    Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
-    or if the first connection fails. If an outage lasts to the end, the file stays, and the result has the error.
+    Args:
+        cluster: The cluster, from `open_cluster`.
+        path: The file to create.
+        for_s: How long to record; None for no limit.
+        hint: A sentence that says what to do if the file cannot be written.
+        err: The stream for progress and messages.
+        is_patient: Whether to also wait for an address that has never worked; see `Watch`.
+
+    Raises:
+        CommandError: The file cannot be written, or the first connection fails. No new file is left.
     """
     appender = JournalAppender(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
     match await appender.open():

@@ -127,10 +127,15 @@ async def run_job(
 ) -> T:
     """Run `work` in a thread and return its result. Ctrl-C and SIGTERM cancel it.
 
-    activity: what the terminal shows before the percentage, like "writing"
-    failures: exceptions of `work` whose message is a sentence for the user, also if it is cancelled
+    Args:
+        work: Called with a progress callback (0 to 1), and a function that returns whether the job is cancelled.
+        activity: What the terminal shows before the percentage, like "writing".
+        failures: The exceptions of `work` whose message is a sentence for the user. Include the exception that it
+            raises when cancelled.
+        err: The stream for the progress line.
 
-    Raises `CommandError` with that sentence.
+    Raises:
+        CommandError: `work` raised one of `failures`. The text is its sentence, or says that the job was cancelled.
     """
     stopped: list[CommandResult] = []
     line = ProgressLine(err)

@@ -35,7 +35,8 @@ def is_asking() -> bool:
 class Prompt:
     """Asks one question at a time.
 
-    borrow_terminal: is entered for each question. A view that fills the terminal replaces it
+    Attributes:
+        borrow_terminal: Is entered for each question. A view that fills the terminal replaces it.
     """
 
     is_open: ClassVar[bool] = False

@@ -51,8 +51,9 @@ _FILE_URL: Final = "file://"
 class GivenSource:
     """What SOURCE and its options stand for: a cluster, a recording, logs, a `helios://` link, or nothing.
 
-    logs:        only the window reads them. Other commands get a temporary `recording` of them
-    environment: passwords and tokens from the environment, by the names of their variables
+    Attributes:
+        logs: The paths of logs. Only the window reads them. Other commands get a temporary `recording` of them.
+        environment: Passwords and tokens from the environment, by the names of their variables.
     """
 
     cluster: SourceOptions = field(default_factory=SourceOptions)
@@ -97,7 +98,10 @@ class GivenSource:
     async def resolve(self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None) -> ClusterConfig:
         """Return the cluster, which is not the demo. Raises `ResolveError`.
 
-        ask: asks for a missing password; by default at the terminal
+        Args:
+            saved_clusters: The clusters that SOURCE can name.
+            secrets: The stored passwords and tokens.
+            ask: Asks for a missing password; None asks at the terminal.
         """
         return await resolve_cluster(
             self.cluster,

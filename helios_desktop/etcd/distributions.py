@@ -21,11 +21,13 @@ class MetricsPort(NamedTuple):
 class Distribution(NamedTuple):
     """One way to run etcd on a machine.
 
-    ca_file:   a machine has this distribution if this file exists
-    cert_file: the client certificate; key_file: its key. A `*` stands for the name of the machine
-    metrics:   the ports with metrics apart from the client port, the preferred one first
-    unit:      the systemd unit that runs etcd and has its log; "" if it runs in a container
-    log_files: the pattern of the container's log, including the rotated files
+    Attributes:
+        ca_file: A machine has this distribution if this file exists.
+        cert_file: The client certificate. A `*` stands for the name of the machine.
+        key_file: The certificate's key, with `*` as in `cert_file`.
+        metrics: The ports with metrics apart from the client port, the preferred one first.
+        unit: The systemd unit that runs etcd and has its log; "" if it runs in a container.
+        log_files: The pattern of the container's log, including the rotated files.
     """
 
     name: str

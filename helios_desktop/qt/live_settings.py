@@ -17,7 +17,10 @@ _DEBOUNCE_MS: Final = 100
 
 
 class FileWatch(QObject):
-    """Watches files, also if they do not exist yet, are replaced, or are links. Needs a QApplication."""
+    """Emits `changed` shortly after one of `paths` may have changed. Needs a QApplication.
+
+    The files can be missing, be replaced, or be symbolic links. Missing parent folders are created.
+    """
 
     changed = Signal()
     """A file may have changed."""
@@ -86,7 +89,10 @@ class LiveSettings(QObject):
         return f"{self.file.path}, line {first.line}: {first.reason}{more}"
 
     def watch(self, saved_clusters: Path) -> None:
-        """Watch the settings file and the file of the saved clusters. Needs a QApplication."""
+        """Start to watch the settings file and the file `saved_clusters`. Needs a QApplication.
+
+        A change to either file causes a `reload`, and emits `saved_clusters_changed`. Further calls are ignored.
+        """
         if self._watch is None:
             self._watch = FileWatch((self.file.path, saved_clusters), self)
             self._watch.changed.connect(self.reload)

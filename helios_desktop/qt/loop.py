@@ -39,7 +39,10 @@ STOPPED_BY_QT: Final = 1
 
 @contextmanager
 def gc_in_this_thread() -> Iterator[None]:
-    """Collect garbage only in this thread, with Python's own thresholds. Needs Qt's event loop in this thread."""
+    """Within the `with` block, replace automatic garbage collection with a `Collector` in the current thread.
+
+    No other thread then collects Qt objects. Qt's event loop must run in this thread.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     collector = Collector()
@@ -61,9 +64,9 @@ class Collector:
         self._timer.start()
 
     def stop(self) -> None:
-        """Stop collecting.
+        """Stop collecting. Call it once, before automatic garbage collection is enabled again.
 
-        Qt holds a lock while it disconnects. If Python destroys a widget meanwhile, that waits for the lock forever.
+        Qt holds a lock while it disconnects the timer, so collecting a widget at that moment would deadlock.
         """
         self._timer.timeout.disconnect()
         del self._timer
@@ -72,7 +75,7 @@ class Collector:
         self._timer.setInterval(_GC_BUSY_MS if self.collect_due() else _GC_IDLE_MS)
 
     def collect_due(self) -> bool:
-        """Collect what Python would collect now if its collector were enabled. Return whether that was anything."""
+        """Run a garbage collection if Python's thresholds are exceeded, and return whether a collection ran."""
         counts, thresholds = gc.get_count(), gc.get_threshold()
         if counts[0] <= thresholds[0]:
             return False

@@ -85,7 +85,7 @@ class Navigator(QObject):
 
     @property
     def live(self) -> Monitor | None:
-        """The monitor of `cluster`."""
+        """The monitor of the cluster whose present or past is shown; None for a file, or if there is no monitor yet."""
         live = transitions.live_of(self._shown)
         return None if live is None or self.cluster is None else live.monitor
 

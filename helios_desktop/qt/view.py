@@ -105,17 +105,17 @@ class ViewContext(QObject):
 
     @property
     def replay(self) -> Replay | None:
-        """The source if it is a journal or a file."""
+        """The shown journal or recording; None in a live or paused view, and without a source."""
         return replay_of(self.navigator.shown)
 
     @property
     def monitor(self) -> Monitor | None:
-        """The source if it is live or paused."""
+        """The monitor of the shown cluster in a live or paused view, otherwise None. `live` also covers its past."""
         return None if self.is_replay else self.live
 
     @property
     def demo(self) -> DemoAccess | None:
-        """The gateway of the demo, if `monitor` watches it."""
+        """Access to the demo's gateway while the demo is shown live or paused; otherwise None."""
         cluster = self.navigator.cluster
         return None if cluster is None or self.monitor is None else cluster.demo
 

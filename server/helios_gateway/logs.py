@@ -16,7 +16,12 @@ EXTRA_FIELDS: Final = "facts"
 
 
 def configure(level: str, form: str) -> None:
-    """Log to standard error, beginning with `level`. `form` is `text`, or `json` for one object per line."""
+    """Set up the root logger to write to standard error. This replaces an earlier configuration.
+
+    Args:
+        level: The name of the lowest level to log, such as "warning", in any case.
+        form: "text", or "json" for one object per line.
+    """
     reset()
     handler = logging.StreamHandler()
     handler.setFormatter(JsonLines() if form == "json" else TextLines())

@@ -215,7 +215,7 @@ class OverviewStream(Stream):
 
 
 class WatchedSimulation(SimulatedCluster):
-    """A simulated cluster that also computes its overview."""
+    """A `SimulatedCluster`, with the same arguments, that also monitors itself to compute the web page's data."""
 
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float = 1.0, description: str = ""

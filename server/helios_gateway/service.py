@@ -76,7 +76,12 @@ def _watchdog_s(environment: Mapping[str, str]) -> float | None:
 
 
 def access_rules(config: Config, metrics_token: str = "") -> AccessRules:
-    """Return the configured access rules. The address to listen on is always an allowed host name."""
+    """Return the configured access rules. The address to listen on is always an allowed host name.
+
+    Args:
+        config: The gateway's configuration.
+        metrics_token: The fixed token for `/metrics`, from `read_metrics_token`; "" for none.
+    """
     server = config.server
     return AccessRules(
         allowed_origins=server.allowed_origins,

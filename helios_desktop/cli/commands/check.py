@@ -43,7 +43,8 @@ CLOSE_TIMEOUT_S: Final = 4.0
 class CheckCommandOptions:
     """Options of `check`. It counts the received types of messages for `watch_s` seconds.
 
-    compares_data: also compare the data of all members, which reads their whole databases
+    Attributes:
+        compares_data: Also compare the data of all members, which reads their whole databases.
     """
 
     watch_s: float = WATCH_S

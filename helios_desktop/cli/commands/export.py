@@ -45,7 +45,7 @@ Result_co = TypeVar("Result_co", covariant=True)
 class WriteFile(Protocol[Result_co]):
     """Writes the matching events of a recording to a file.
 
-    is_complete: False if recording was stopped before the requested time was over
+    Pass `is_complete=False` if recording was stopped before the requested time was over.
     """
 
     def __call__(  # noqa: D102 - see above
@@ -57,12 +57,15 @@ class WriteFile(Protocol[Result_co]):
 class ExportOptions:
     """Options of `export` and `report`.
 
-    for_s: how long to record a live cluster
-    types: which types of events to write; None means all
-    zone:  the time zone; None means local time
-    has_periodic: `export` includes periodic messages. It does anyway if `types` names them, and as raw frames
-    kinds, typed: what the chips and the filter of the timeline would select
-    reanalyzes: the events of a recording are derived again, by the current rules
+    Attributes:
+        for_s: How long to record a live cluster.
+        types: Which types of events to write; None means all.
+        zone: The time zone; None means local time.
+        has_periodic: Whether `export` includes periodic messages. It does anyway if `types` names them, and as raw
+            frames.
+        kinds: The kinds of rows, as the chips of the timeline would select them.
+        typed: What the filter of the timeline would select.
+        reanalyzes: Whether the events of a recording are derived again, by the current rules.
     """
 
     path: Path

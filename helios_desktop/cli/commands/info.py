@@ -37,9 +37,11 @@ _MAX_INTEGRITY_ERRORS: Final = 10
 class RecordingInfo:
     """What `info` shows.
 
-    is_finished:      the last session was closed
-    integrity_errors: what SQLite found in the whole file; None if it was not checked
-    logs:             those that it was made from. Then `path` is a temporary file, which is not shown
+    Attributes:
+        is_finished: Whether the last session was closed.
+        integrity_errors: What SQLite found in the whole file; None if it was not checked.
+        logs: The logs that the recording was made from. If there are any, `path` is a temporary file, which is not
+            shown.
     """
 
     path: Path

@@ -38,10 +38,11 @@ from helios_desktop.core.system.threads import in_thread
 class TailOptions:
     """Options of `tail`.
 
-    is_raw: write the received messages unchanged
-    events: which events to write; it has no time limits
-    for_s:  stop after this many seconds; None means never
-    bounds: which part of a recording to write
+    Attributes:
+        is_raw: Write the received messages unchanged.
+        events: Which events to write; it has no time limits.
+        for_s: Stop after this many seconds; None means never.
+        bounds: Which part of a recording to write.
     """
 
     as_json: bool = False

@@ -83,7 +83,7 @@ def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, in
 
     \b
     Examples:
-      helios-desktop                              the start page
+      helios-desktop                              what was open last
       helios-desktop --demo                       a simulated cluster
       helios-desktop node1:8080 --user admin      a Helios gateway
       helios-desktop export prod --out night.csv  what the window recorded
@@ -106,7 +106,7 @@ def _open_window(
 ) -> int | Coroutine[Any, Any, int]:
     """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
 
-    or_terminal: without a window, stop after `WITHOUT_TERMINAL_S` if there is no terminal either
+    With `or_terminal`, the coroutine stops after `WITHOUT_TERMINAL_S` if there is neither a window nor a terminal.
 
     Raises `CommandError`, `ResolveError` and `click.UsageError`.
     """

@@ -52,8 +52,14 @@ class Lines(Widget):
 class TerminalView(App[StopReason], inherit_bindings=False):
     """Shows a cluster until the user quits, which is the result, or until `hidden` is set.
 
-    notices: sentences to show below the headline; the caller can change them. What is printed is added
-    error:   the unexpected exception that has ended it
+    Args:
+        view_reader: Reads the state to show.
+        choices: What the user has chosen, which the view changes in place.
+        notices: Sentences to show below the headline; the caller can change them. Printed text is added.
+        is_ascii: Whether to draw with ASCII characters only.
+
+    Attributes:
+        error: The unexpected exception that has ended the view, or None.
     """
 
     CSS = (

@@ -59,12 +59,13 @@ Mode = Literal["overview", "why", "events", "help"]
 class Choices:
     """What the user has chosen.
 
-    selected: the key of an incident; None for the first row
-    scroll:   the first visible row of a panel other than the overview's
-    graph:    how often the next one was chosen
-    range:    a position in `RANGES`
-    paused:   what is shown while the view is paused
-    demo:     injects faults; None unless this program runs the demo
+    Attributes:
+        selected: The key of an incident; None for the first row.
+        scroll: The first visible row of a panel other than the overview's.
+        graph: How often the next graph was chosen.
+        range: A position in `RANGES`.
+        paused: What is shown while the view is paused.
+        demo: Injects faults; None unless this program runs the demo.
     """
 
     mode: Mode = "overview"

@@ -24,8 +24,10 @@ MAX_ROWS: Final = 500
 class ViewState:
     """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
 
-    incidents, rows: newest first, the incidents that last before all others
-    first_ns:        when the recording begins, of which this is the end; None for a live cluster
+    Attributes:
+        incidents: The incidents: open before closed, the newest first.
+        rows: The rows of the timeline, the newest first.
+        first_ns: When the recording begins, of which this is the end; None for a live cluster.
     """
 
     name: str
@@ -72,7 +74,10 @@ class ViewState:
 class ViewReader:
     """Reads the present of a cluster.
 
-    recorded: the incidents and the newest rows of a replay, since its log has only the last events
+    Args:
+        source: The cluster to read.
+        recorded: The incidents and the newest rows of a replay, since its log has only the last events; None for a live
+            cluster.
     """
 
     def __init__(self, source: ClusterSource, recorded: tuple[list[Incident], list[Row]] | None = None) -> None:

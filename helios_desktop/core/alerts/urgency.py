@@ -38,7 +38,13 @@ class Urgency(NamedTuple):
 
 
 def find_urgency(incident: Incident, now_ns: int) -> Urgency:
-    """Return the urgency of an open incident at the tick of `now_ns`. Old evidence alone wakes nobody up."""
+    """Return the troubles of an incident that call for a notification, and their severity.
+
+    Args:
+        incident: An open incident.
+        now_ns: The exact time of the last tick. A trouble counts only if its rule fired at that tick, except for past
+            outages that were not announced.
+    """
     troubles = _troubles(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
     troubles = {name: spans for name, spans in troubles.items() if _is_current(spans, now_ns)}

@@ -104,7 +104,16 @@ def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observati
 
 
 def members_of_another_cluster(before: ClusterState, after: ClusterState) -> frozenset[str]:
-    """Return the members that the servers list in `after`, if `before` knew only other members; else an empty set."""
+    """Detect that the monitored addresses now lead to a different cluster.
+
+    Args:
+        before: An earlier state. Its current and former members count as known.
+        after: A later state, whose current member lists are checked.
+
+    Returns:
+        The member ids listed in `after`, if none of them was known. Otherwise an empty set, also if `before` knew no
+        members or its member list was hidden.
+    """
     listed = {
         member.id
         for observer in after.observers.values()

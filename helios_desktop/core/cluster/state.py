@@ -449,15 +449,15 @@ class MemberChange(Struct, frozen=True, gc=False):
 
 
 class LastSeen(Struct, frozen=True, gc=False):
-    """What an earlier run saw last. See `continuation.py`.
+    """The last facts of an earlier monitoring run, from which `compare_with_last_run` finds what has changed since.
 
     Attributes:
-        at_ns: When its last report arrived.
-        members: Their names; empty if they are unknown.
-        leader: The last known leader.
-        term: The term of that leader.
-        commit_index: The highest one that was reported.
-        started_ns: When the process of each member had started.
+        at_ns: When the run's last report arrived, in nanoseconds since the Unix epoch.
+        members: The names of the members; empty if unknown.
+        leader: The last known leader, if any.
+        term: The term of that leader, if known.
+        commit_index: The highest reported commit index; 0 if unknown.
+        started_ns: When each member's process had started, by member name.
     """
 
     at_ns: Int64
@@ -533,7 +533,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def names_by_id(self) -> dict[str, str]:
-        """The names of the members, by the ids that their logs have for them."""
+        """The member names by `ListedMember.member_id`, the id in logs. Members named by that id are left out."""
         return {member.member_id: node for node, member in self.members.items() if member.member_id != node}
 
     @property
@@ -543,7 +543,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def has_connections(self) -> bool:
-        """Whether the reports arrive over connections."""
+        """Whether all observers use connections, as opposed to log files. True if there is no observer."""
         return all(observer.capabilities.has_connection for observer in self.observers.values())
 
     @property
@@ -553,12 +553,15 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def lists_servers(self) -> bool:
-        """Whether the addresses in `members` are those of the servers."""
+        """Whether the monitor can discover the other servers from the addresses in `members`, as with etcd."""
         return any(observer.capabilities.lists_servers for observer in self.observers.values())
 
     @property
     def source(self) -> str:
-        """The name of the cluster's source, and not that of a gateway that passes on its observations."""
+        """The cluster's key in `SOURCES`: the first source of an observer that is not Helios, else `HELIOS_SOURCE`.
+
+        A gateway that only relays the observations of another source therefore does not count.
+        """
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
 
@@ -567,7 +570,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         return bool(self.members) and observer.node in self.role_spans and observer.node not in self.members
 
     def role_text(self, role: Role) -> str:
-        """Return what the role of one of its members is called, in lower case."""
+        """Return a role's display name in lower case: "leaderless" for a candidate if the servers report none."""
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
         )

@@ -170,7 +170,15 @@ class SavedClusters:
             return self._edit(lambda text: without_table(text, _SECTION, saved_id))
 
     def restore(self, saved_cluster: SavedCluster, removal: FileEdit) -> None:
-        """Put a removed cluster back: exactly as it was, or at the end if the file was changed since."""
+        """Undo `remove`. If the file was changed since, the cluster is added at its end.
+
+        Args:
+            saved_cluster: The cluster that was removed.
+            removal: The result of `remove`.
+
+        Raises:
+            SavedClusterError: Another cluster now has the same id or name, or the file cannot be read or written.
+        """
         with file_lock(self.path, self._write_error):
             if self._read() == removal.after:
                 write_atomically(self.path, removal.before.encode())

@@ -69,7 +69,12 @@ def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
 
 
 def example_text(root: type[Struct], introduction: str) -> str:
-    """Return the text of a new file, in which every setting is a comment with its help and its default value."""
+    """Return the TOML text of a new settings file, with each setting's help and default value as comments.
+
+    Args:
+        root: The struct of the whole file, with one field per section.
+        introduction: The sentences for the comment at the top, without `#`.
+    """
     lines = _comment(f"{introduction} Remove the # before a line to set it. The value shown is the default.")
     for section in sections_of(root):
         lines += ["", *_comment(section.about), f"[{section.name}]"]

@@ -115,7 +115,12 @@ def parse(text: str) -> dict[str, Any]:
 
 
 def line_of(text: str, path: Sequence[str]) -> int:
-    """Return the line of a key or table, counted from 1. If it is not found, return the line of its nearest parent."""
+    """Return the line number, from 1, of a key or table; if it is missing, that of its nearest parent, or else 1.
+
+    Args:
+        text: The TOML text.
+        path: The names from the top level down, such as ("window", "theme").
+    """
     table: tuple[str, ...] = ()
     deepest, found = 0, 1
     for number, line in enumerate(text.split("\n"), 1):

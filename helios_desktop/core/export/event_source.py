@@ -87,9 +87,10 @@ class SourceReader:
         return self.timeline.with_events(self.query)
 
     def observations(self) -> Iterator[Observation]:
-        """Yield the observations behind the rows, each once, without ticks.
+        """Yield the raw input behind the selected timeline rows: what the servers sent, and changes of connections.
 
-        If the query is only a time range, the file also gives those that caused no event.
+        Each observation comes once, and clock ticks are left out. If the query is only a time range and there is a
+        recording, all observations in that range are yielded, including those that led to no row.
         """
         chosen, live = self.query.filter, self.source.live
         if self.reader is None or self.query != Query(

@@ -59,7 +59,7 @@ def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
 
 
 def markdown_line(row: Row, zone: tzinfo | None) -> str:
-    """Return one line of the table. Markup and links from a server are inactive."""
+    """Return a row as a line of the Markdown table, with its markup escaped. A `zone` of None is local time."""
     text = f"Note: {row.text}" if row.note and row.note.text else row.text
     cells = date_time_text(row.at_ns, zone), row.severity.name.lower(), ", ".join(row.nodes), text, row.duration
     return f"| {' | '.join(map(_escaped, cells))} |\n"

@@ -26,7 +26,10 @@ class Job:
         self.step()
 
     def step(self, _count: int = 0) -> None:
-        """Repeat the last share, so that a long step can be cancelled."""
+        """Report the last share again, and raise `ExportCancelled` if the job was cancelled.
+
+        Call this regularly during long work. The argument is ignored, so that the method can serve as a callback.
+        """
         self._progress(self._share)
         if self._is_cancelled():
             raise ExportCancelled

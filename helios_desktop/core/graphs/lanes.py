@@ -128,7 +128,13 @@ def _confirmed(part: Part, node: str, leads: Sequence[LeadershipInterval]) -> It
 
 
 class Elections(NamedTuple):
-    """Elections that followed each other closely: the times of the first and the last one, and how many there were."""
+    """Elections that followed each other closely.
+
+    Attributes:
+        since_ns: The time of the first election, in epoch nanoseconds.
+        until_ns: The time of the last election.
+        number: How many elections there were.
+    """
 
     since_ns: int
     until_ns: int
@@ -136,7 +142,12 @@ class Elections(NamedTuple):
 
 
 def crowded_elections(leads: Sequence[LeadershipInterval], within_ns: float) -> list[Elections]:
-    """Return the groups of three or more changes of leader or term, each at most `within_ns` after the one before."""
+    """Return the groups of three or more changes of leader or term in quick succession, oldest first.
+
+    Args:
+        leads: The result of `leader_lane`, oldest first. Intervals without a known leader are skipped.
+        within_ns: The maximum time between two successive changes of one group.
+    """
     groups: list[list[int]] = []
     for before, lead in pairwise(lead for lead in leads if lead.leader is not None):
         if (before.leader, before.term) != (lead.leader, lead.term):

@@ -123,7 +123,13 @@ class RecordedRun(NamedTuple):
 
 
 def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterator[RecordedRun]:
-    """Yield the runs in [since_ns, until_ns), oldest first. Raises as `JournalReader` does."""
+    """Yield the part of each run that is in a time range, oldest first. Raises as `JournalReader` does.
+
+    Args:
+        reader: The journal or recording. Keep it open until the `blocks` of the results have been called.
+        since_ns: The start of the range, in epoch nanoseconds.
+        until_ns: The end of the range, which is excluded.
+    """
     runs = reader.runs()
     for run, end in zip(runs, [*(later.first_seq for later in runs[1:]), LAST], strict=False):
         of_run = "first_seq >= ? AND first_seq < ?", run.first_seq, end

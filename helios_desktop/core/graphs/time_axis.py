@@ -134,9 +134,10 @@ class AxisRange(NamedTuple):
     has_zero: bool = False
 
     def position(self, values: Floats) -> Floats:
-        """Return the coordinates of values. On a log scale 0 is at the bottom, and is not left out.
+        """Return the y coordinates at which to plot values. For heights from 0 to 1, use `shares`.
 
-        Linear ones are in units of the range, because Qt draws nothing through a transform with a tiny factor.
+        On a log scale, this is `log10(value)`, and values below `low`, such as 0, count as `low`. On a linear scale,
+        it is `value / (top - low)`, because Qt draws nothing through a transform with a tiny factor.
         """
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 

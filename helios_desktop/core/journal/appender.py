@@ -73,9 +73,11 @@ class JournalAppender:
         self._since_checkpoint = self._bytes_since_checkpoint = 0
 
     async def open(self) -> Opening:
-        """Open the file, or create it. `first_event` is valid afterwards. If the result is BUSY, make no more calls.
+        """Start the writer's thread, and open or create the file. Call it once, before reading `first_event`.
 
-        If it is FAILED, recording begins as soon as the disk can be used, with everything that waits.
+        Returns:
+            `RECORDING` on success. `BUSY` if another process records into this file; make no more calls then. `FAILED`
+            if the disk cannot be used now; observations are then queued, and written as soon as possible.
         """
         loop = asyncio.get_running_loop()
         opened: asyncio.Future[Opening] = loop.create_future()
@@ -176,13 +178,25 @@ class JournalAppender:
 
 
 def add_note(path: Path, note: Note) -> None:
-    """Save a note. It replaces a note with the same id. Waits up to `BUSY_S` for a writer. Raises `RecordingError`."""
+    """Save a note in the journal or recording at `path`, replacing any note with the same id.
+
+    This blocks for up to `BUSY_S` while another connection writes.
+
+    Raises:
+        RecordingError: The file cannot be opened or written.
+    """
     with _writing(path) as connection:
         notes.put(connection, note)
 
 
 def remove_note(path: Path, note_id: int) -> None:
-    """Delete a note. Waits and raises like `add_note`."""
+    """Delete the note with this `Note.id` from the journal or recording at `path`.
+
+    This blocks for up to `BUSY_S` while another connection writes.
+
+    Raises:
+        RecordingError: The file cannot be opened or written.
+    """
     with _writing(path) as connection:
         notes.remove(connection, note_id)
 

@@ -163,7 +163,11 @@ class ChunkBuilder:
         self._new_lines.append(line)
 
     def row(self) -> tuple[object, ...]:
-        """Return the values for `PUT_CHUNK`. There must be at least one line."""
+        """Return the parameters for the SQL statement `PUT_CHUNK`. Call `add` at least once before.
+
+        Returns:
+            The six fields of `ChunkHeader`, the counts of periodic messages as JSON, and all lines so far, compressed.
+        """
         data, self._new_lines = _encode.encode_lines(self._new_lines), []
         self._original_bytes += len(data)
         self._stream += self._compressor.compress(data)
@@ -212,7 +216,7 @@ def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
 
 
 def decode_counts(text: str) -> PeriodicCounts:
-    """Return the contents of the column `periodic`. Raises `DamagedError`."""
+    """Decode a chunk's JSON column `periodic` into message counts by gateway, then by type. Raises `DamagedError`."""
     try:
         return _counts.decode(text)
     except (msgspec.MsgspecError, UnicodeError, TypeError) as error:

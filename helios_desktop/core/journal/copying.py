@@ -290,7 +290,7 @@ def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: Cop
 
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:
-    """Add gaps that are not there yet, in order of time."""
+    """Merge gaps into the target file's table `gap`, sorted by time and without duplicates. The caller commits."""
     columns = "since_ns, until_ns, reason, lost"
     rows = connection.execute(f"SELECT {columns} FROM gap").fetchall()  # noqa: S608 - our own names
     known = [RecordingGap(*row) for row in rows]

@@ -63,9 +63,19 @@ class JournalRow(Struct, frozen=True, gc=False):
 
 
 class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
-    """An event that was read, and is not decoded yet. The fields are the columns of `event`.
+    """An event as it was read from a journal. Decode it with `event`, or with `row` for a list.
 
-    A periodic message has no `summary`, and its line instead of `details`.
+    Attributes:
+        id: The event's number.
+        at_ns: The event's time, in epoch nanoseconds.
+        seq: The number of the observation that reported the event.
+        type: The event's type.
+        node: The node that the event is about.
+        observer: The name of the connection that reported the event.
+        is_derived: `Event.is_derived`, as 0 or 1.
+        summary: The text for the timeline; None for a periodic message.
+        raw: The observation's text, which can be truncated.
+        details: The rest of the event as JSON; for a periodic message, its line in the chunk.
     """
 
     id: int
@@ -168,7 +178,7 @@ def event_columns(number: int, seq: int, event: Event) -> EventRow:
 
 
 def insert_events(connection: sqlite3.Connection, rows: Sequence[EventRow]) -> None:
-    """Insert rows in the current transaction."""
+    """Insert rows from `event_columns` into the table `event`. The caller commits."""
     # Many per statement: after each one, the thread waits for the interpreter lock, and FTS5 writes its index.
     for at in range(0, len(rows), _ROWS_PER_INSERT):
         some = rows[at : at + _ROWS_PER_INSERT]

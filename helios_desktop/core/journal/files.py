@@ -143,7 +143,12 @@ def reading(path: Path) -> Iterator[None]:
 
 @contextmanager
 def opened(path: Path) -> Iterator[JournalReader]:
-    """Open a recording or a journal as a context. All errors in it, also later ones, are raised as `RecordingError`."""
+    """Yield a reader for a recording or a journal, and close it after the `with` block.
+
+    Raises:
+        RecordingError: The file cannot be opened, or the block raises a file, SQLite or decoding error. Any
+            `ValueError`, `TypeError` or `OverflowError` in the block counts as damage to the file.
+    """
     try:
         with open_reader(path) as reader, reading(path):
             yield reader
@@ -221,9 +226,13 @@ class NewFile:
 
 @contextmanager
 def new_recording(target: Path) -> Iterator[NewFile]:
-    """Create a recording that replaces `target` at the end. After an error, nothing is left of it.
+    """Create a temporary recording, which replaces `target` when the `with` block ends, or is deleted after an error.
 
-    The caller commits. Raises `RecordingError` if it cannot be written, or if another process is recording there.
+    Yields:
+        The empty recording. Write to its connection, commit, and call its `finish` within the block.
+
+    Raises:
+        RecordingError: The file cannot be written, or `target` is a folder or is being recorded.
     """
     unfinished = temporary_sibling(target, ".part")
     try:

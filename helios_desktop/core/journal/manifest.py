@@ -33,7 +33,14 @@ _encode: Final = msgspec.json.Encoder().encode
 
 
 class MissingSpan(Struct, frozen=True):
-    """A period of which nothing, or not everything, was recorded. At least `lost` observations are missing."""
+    """A period that is partly or completely missing from a recording.
+
+    Attributes:
+        since_ns: The start, in epoch nanoseconds.
+        until_ns: The end.
+        reason: `BETWEEN_RUNS`, `DELETED`, or the reason of a `RecordingGap`. Show `reason_text` to the user.
+        lost: The minimum number of missing observations; 0 if unknown.
+    """
 
     since_ns: Int64
     until_ns: Int64

@@ -124,7 +124,7 @@ class Retention:
         self._logged_ns: dict[str, int] = {}
 
     def close(self) -> None:
-        """End the recording: other journals can no longer count on this one to free space."""
+        """Remove this journal from the journals that free disk space together. Call it when recording ends."""
         _kept_bytes.pop(self._path, None)
 
     def check_free_space(self, connection: sqlite3.Connection) -> None:

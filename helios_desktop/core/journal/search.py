@@ -143,7 +143,11 @@ class Search:
             yield [event for stored in batch if (event := stored.event()) is not None]
 
     def count(self) -> Iterator[RecordingCounts]:
-        """Yield growing counts of what `events` returns. The last one is the total."""
+        """Count the matching events by type.
+
+        Yields:
+            Any number of subtotals without times, then the total with its time range. All share one growing `by_type`.
+        """
         by_type: Counter[str] = Counter()
         if self._finder.is_empty and self._filter.nodes is None and not self._filter.hidden_nodes:
             by_type.update(stored.type for stored in self._notable(0, self._end, is_backwards=False))
@@ -391,7 +395,7 @@ def latest_events(reader: JournalReader, event_filter: EventFilter, limit: int, 
 
 
 def first_led_ns(reader: JournalReader) -> int | None:
-    """Return when a leader was first known, None if there never was one."""
+    """Return the time of the first recorded leader event, in epoch nanoseconds; None if there is none."""
     number = next_of(Search(reader, _LEADER_CHANGES), -1, 1)
     row = None if number is None else reader.rows((number,)).get(number)
     return None if row is None else row.at_ns

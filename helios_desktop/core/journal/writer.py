@@ -49,7 +49,14 @@ class Checkpoint:
 
 @dataclass(frozen=True)
 class RecordingGap:
-    """A period of which nothing, or not everything, was recorded. At least `lost` observations are missing."""
+    """A period in which some or all observations were not recorded, as the journal stores it.
+
+    Attributes:
+        since_ns: The start, in epoch nanoseconds.
+        until_ns: The end.
+        reason: A clause such as "disk full", or `NOT_FETCHED` for history that is still to be fetched from a gateway.
+        lost: The minimum number of missing observations; 0 if unknown.
+    """
 
     since_ns: int
     until_ns: int
@@ -160,17 +167,17 @@ class Writer:
         return True
 
     def describe(self, about: Mapping[str, str]) -> None:
-        """Save facts about the cluster. They replace those with the same keys."""
+        """Add or replace entries of the table `meta`, such as "cluster" (its name), "environment" and "sources"."""
         with self._connection:
             self._write_meta(about)
 
     def end_run(self, ended_ns: int) -> None:
-        """Mark the run as finished."""
+        """Store the end time of the current run, in epoch nanoseconds. The connection stays open."""
         with self._connection:
             self._connection.execute("UPDATE run SET ended_ns = ? WHERE id = ?", (ended_ns, self._run))
 
     def write(self, items: Sequence[Item]) -> None:
-        """Append all items in this order."""
+        """Write observations, checkpoints and other items in order, in one transaction. Begin or resume a run first."""
         recorded: list[RecordedObservation] = []
         run = self._run
         try:

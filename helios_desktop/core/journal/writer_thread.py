@@ -105,7 +105,7 @@ class WriteQueue:
 
     @property
     def put_bytes(self) -> int:
-        """How much memory all observations that were added have used."""
+        """The total size of all observations and checkpoints ever counted towards the limit. It never decreases."""
         return self._put_bytes
 
     @property

@@ -28,7 +28,12 @@ def pad(stream: bytes, original_bytes: int) -> bytes:
 
 
 def decompress(stream: bytes, max_bytes: int = MAX_BYTES) -> bytes:
-    """Return the original bytes. Raises `zlib.error` if the stream is invalid or truncated, or inflates too much."""
+    """Return the original bytes of a zlib stream from `compress` or `pad`.
+
+    Raises:
+        zlib.error: The stream is invalid or truncated, or the result would be larger than `max_bytes` or than
+            `MAX_RATIO` times the size of the stream.
+    """
     inflater = zlib.decompressobj()
     data = inflater.decompress(stream, min(max_bytes, MAX_RATIO * len(stream) + 1))
     if not inflater.eof:

@@ -134,7 +134,13 @@ class Gap(Struct, frozen=True, gc=False):
 
 
 class LeaderChange(Struct, frozen=True, gc=False):
-    """`leader_change`: another node is leader, or the same one in a later term. `old_leader` None: none was known."""
+    """The body of a `leader_change` event: another node is leader, or the same node in a later term.
+
+    Attributes:
+        old_leader: The id of the previous leader; None if no leader was known.
+        new_leader: The id of the new leader.
+        term: The new leader's term; None if unknown.
+    """
 
     old_leader: str | None
     new_leader: str
@@ -153,7 +159,13 @@ class LeaderChange(Struct, frozen=True, gc=False):
 
 
 class LeaderLost(Struct, frozen=True, gc=False):
-    """`leader_lost`: no reachable node is leader."""
+    """The body of a `leader_lost` event: no reachable node is leader.
+
+    Attributes:
+        leader: The id of the former leader.
+        term: The former leader's term; None if unknown.
+        reason: Why that node no longer counts as the leader, as a phrase.
+    """
 
     leader: str
     term: int | None
@@ -184,7 +196,15 @@ class TermChange(Struct, frozen=True, gc=False):
 
 
 class NodeReach(Struct, frozen=True, gc=False):
-    """`node_unreachable`, `node_reachable`, `status_timeout`, `status_resumed`: a node was lost, or is back."""
+    """The body of the events `node_unreachable`, `node_reachable`, `status_timeout` and `status_resumed`.
+
+    Attributes:
+        node_id: The node that was lost, or is back.
+        reason: The evidence as a phrase, such as `no status for 12 s`; "" for none.
+        since_ns: When the node was found to be lost; for `status_*`, when its last status before the silence arrived.
+            In nanoseconds since the epoch; None if unknown. The events of a loss and of its end have the same value.
+        is_stopped: Only for `node_unreachable`: the node's process is known to have ended.
+    """
 
     node_id: str
     reason: str
@@ -408,7 +428,7 @@ class StoredFact(Struct, frozen=True, gc=False):
 
 
 def store_fact(fact: Fact) -> StoredFact:
-    """Return the body as it is stored."""
+    """Encode an event's body as its class name and its JSON, which `restore_fact` decodes."""
     return StoredFact(type(fact).__name__, msgspec.Raw(_encode(fact)))
 
 

@@ -31,7 +31,7 @@ def metric_bytes(name: str, metric: Metric) -> int:
 
 
 def metrics_bytes(body: Fact) -> int:
-    """Return about how much memory the metrics in a body use. Nothing else is many times as large as its text."""
+    """Estimate the memory of the custom metrics in a `Status` or `CustomMetrics`, in bytes; 0 for any other body."""
     table = body.custom_metrics if type(body) is Status else body if type(body) is CustomMetrics else None
     return 0 if table is None else sum(map(metric_bytes, table.metrics, table.metrics.values()))
 

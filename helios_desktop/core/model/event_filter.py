@@ -156,9 +156,14 @@ class TextMatcher:
         return all(any(all(token in lower for token in phrase) for phrase in phrases) for phrases in self._phrases)
 
     def matches(self, row: str, raw: str) -> bool:
-        """Return whether a row matches. `row` is its visible text (`visible_text`); only words are searched in `raw`.
+        """Return whether a row matches the filter's `text`, `hidden_text` and `pattern`.
 
-        Raises `PatternError` if the pattern takes too long.
+        Args:
+            row: The row's `visible_text`.
+            raw: The raw message behind the row, or "". Only the words of `text` are searched in it.
+
+        Raises:
+            PatternError: The pattern takes too long.
         """
         if not self._phrases:
             return self.matches_tokens(row, "")

@@ -54,7 +54,10 @@ def count_text(count: int, noun: str = "") -> str:
 
 
 def amount_text(amount: float | None, unit: str = "") -> str:
-    """Return `0.25`, `12.5` or `1 204`: three digits, or all before the point. Only zero is written as 0."""
+    """Format a number like `0.25`, `12.5` or `1 204`, followed by `unit`; `—` for None, NaN and infinity.
+
+    The number has up to three significant digits, two below 1, and all its whole digits from 1 000 on.
+    """
     if amount is None or not math.isfinite(amount):
         return UNKNOWN
     size = abs(amount)
@@ -73,7 +76,7 @@ def short_count_text(count: float) -> str:
 
 
 def latency_text(value_ms: float | None) -> str:
-    """Return a latency like `820 µs`, `1.25 ms` or `1.2 s`."""
+    """Return a latency like `820 µs`, `1.25 ms` or `1.2 s`; `—` for None."""
     if value_ms is None or value_ms == 0:
         return amount_text(value_ms, "ms")
     return amount_text(value_ms * 1000, "µs") if abs(value_ms) < 0.9995 else _scaled_text(value_ms, ("ms", "s"))
@@ -90,22 +93,27 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
 
 
 def bytes_text(amount: float | None, unit: str = "B") -> str:
-    """Return a value of a graph whose unit is `B` or `B/s`: `118 MB`, `350 kB/s`."""
+    """Format bytes (`unit` "B") or bytes per second ("B/s") in decimal units, like `350 kB/s`; `—` for None."""
     return UNKNOWN if amount is None else _scaled_text(amount, _SIZE_UNITS) + unit.removeprefix("B")
 
 
 def rate_text(rate_hz: float | None) -> str:
-    """Return a rate like `12.5 /s`."""
+    """Return a rate like `12.5 /s`; `—` for None."""
     return amount_text(rate_hz, "/s")
 
 
 def share_text(percent: float | None) -> str:
-    """Return a percentage like `82 %` or `0.5 %`."""
+    """Return a percentage (0 to 100) with two significant digits, like `82 %` or `0.5 %`; `—` for None."""
     return amount_text(None if percent is None else two_digits(percent), "%")
 
 
 def signed_text(text: Callable[[float], str], difference: float) -> str:
-    """Return a difference as `text` writes amounts, with its sign: `+12 ms`, `−820 µs`, `0 ms`."""
+    """Return a difference with its sign: `+12 ms`, `−820 µs`, `0 ms`.
+
+    Args:
+        text: Formats the absolute value, such as `latency_text`.
+        difference: The value, in the unit that `text` expects.
+    """
     return (_MINUS if difference < 0 else "+" if difference else "") + text(abs(difference))
 
 
@@ -192,7 +200,7 @@ Zone = TimeStyle | tzinfo | None
 
 
 def clock_style(style: TimeStyle) -> TimeStyle:
-    """Return the format for fixed times, where an age would become wrong: local time instead of a relative one."""
+    """Return `LOCAL` for `RELATIVE`, and any other style unchanged. Use it for text in which an age would go stale."""
     return TimeStyle.LOCAL if style is TimeStyle.RELATIVE else style
 
 
@@ -358,9 +366,13 @@ class TimeFormatter:
         return moment(at_ns, self.zone)
 
     def time(self, at_ns: int, digits: int = 3) -> str:
-        """Return `12:03:04.120`, with the date if the range spans several days. `digits` are those of the seconds.
+        """Return a time like `12:03:04.120`, with the date if the report's range spans several days.
 
         If the clocks change within the range, each time has its UTC offset, because one hour occurs twice.
+
+        Args:
+            at_ns: The time, in nanoseconds since the epoch.
+            digits: The number of digits after the second, from 0 to 9.
         """
         text = time_text(at_ns, self.zone, digits=digits, with_zone=self._has_offsets)
         return self.moment(at_ns).strftime(self._date) + text

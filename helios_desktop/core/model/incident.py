@@ -254,7 +254,10 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def key(self) -> tuple[object, ...]:
-        """A finding with the same key continues an open span."""
+        """The tuple (cause, node, severity, is_probable, is_lost, is_past).
+
+        A new finding continues an open span if their keys are equal.
+        """
         return self.cause, self.node, self.severity, self.is_probable, self.is_lost, self.is_past
 
     @property
@@ -382,7 +385,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def key(self) -> tuple[str, int]:
-        """Identifies the incident in all its events."""
+        """The pair (`subject`, `opened_ns`), which identifies the incident in all its events."""
         return self.subject, self.opened_ns
 
     @property
@@ -412,7 +415,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def severity(self) -> Severity:
-        """The highest so far. Planned work and notes are a NOTICE, and get no alert."""
+        """The highest severity of the faults and spans so far. Planned work and notes are a NOTICE, and get no alert.
+
+        An outage that `is_serious` makes the incident CRITICAL, unless the incident is known only from logs.
+        """
         if not self.is_logged and any(outage.is_serious for outage in self.outages):
             return Severity.CRITICAL
         return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.spans)])
@@ -437,12 +443,15 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def until_ns(self) -> int | None:
-        """`over_ns` of a closed incident; otherwise None."""
+        """When the last fault or outage ended, in nanoseconds since the epoch; None while the incident is open."""
         return self.over_ns if self.is_closed else None
 
     @property
     def back_ns(self) -> int | None:
-        """`over_ns` of an open incident, which only seems to be over; otherwise None."""
+        """When the trouble of an incident that is still open seemed to end, in nanoseconds since the epoch.
+
+        None while any fault or outage lasts, and once the incident is closed (see `until_ns`).
+        """
         return None if self.is_closed else self.over_ns
 
     @property
@@ -532,9 +541,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def worst_outage(self) -> str:
-        """The phrase for its outage, if that is the worst thing in it; otherwise "".
+        """A phrase such as `writes are stopped` if a proved outage is the worst part of the incident; otherwise "".
 
-        Danger to the data is worse, and so is the loss of a leader whose successor was elected within moments.
+        Danger to the data is worse. An ended outage counts only if it lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
         if outage is None or not outage.is_proved or any(fault.cause in _ABOUT_DATA for fault in self.faults):

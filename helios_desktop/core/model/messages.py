@@ -57,9 +57,13 @@ class Body(Struct, frozen=True, gc=False):
 
 
 class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
-    """An event in the uptime history: `type` is start, stop, restart, crash, election or demote (wire.md §5).
+    """An event in the uptime history (wire.md §5).
 
-    duration_ms: how long the period lasted that ended with it; None if none did
+    Attributes:
+        type: "start", "stop", "restart", "crash", "election" or "demote".
+        timestamp: The time in RFC 3339.
+        timestamp_unix: The time in seconds since the epoch.
+        duration_ms: The length of the period that the event ended; None if it ended no period.
     """
 
     type: Text = ""
@@ -243,7 +247,7 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     first_tracked_time: Text | None = None
 
     def to_uptime(self) -> "Uptime":
-        """Return the documented form of the statistics."""
+        """Return an `Uptime` with the current uptime and the totals, and with this object as its `statistics`."""
         total_ms = self.total_uptime_ms
         return Uptime(
             format_duration(self.current_uptime_ms * _NS_PER_MS),
@@ -349,7 +353,7 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     snapshots_on_disk: BoundedInt | None = None
 
     def latest(self) -> "Snapshot":
-        """Return the documented form of the latest snapshot; its index is None if there is none yet."""
+        """Return the latest snapshot, with this object as its `statistics`. Its index is None if there is none yet."""
         if not self.has_snapshot:
             return Snapshot(None, statistics=self)
         return Snapshot(
@@ -398,9 +402,13 @@ MEAN_OBSERVATIONS: Final = 100
 
 
 class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
-    """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends.
+    """One custom metric.
 
-    value: of a histogram, the number of its observations; `sum` is their sum
+    Attributes:
+        type: "counter", "gauge", "histogram", or any other text that the server sends.
+        value: The current value. For a histogram or a summary, the number of observations.
+        observations: The observed values of a histogram, if the server lists them.
+        sum: The sum of a histogram's observations; None if it was not reported.
     """
 
     type: Text
@@ -416,7 +424,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_distribution(self) -> bool:
-        """Whether `value` is a number of observations, and not what the name says."""
+        """Whether the metric is a histogram or a summary, so that `value` is its number of observations."""
         return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
@@ -561,7 +569,16 @@ class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
-    """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2)."""
+    """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2).
+
+    Attributes:
+        peer_id: The peer's node id.
+        event_type: What happened, such as "added" or "removed".
+        peer_address: The peer's address; None if unknown.
+        event: Another dialect's name for `event_type`. Decoding copies the value there.
+        action: A third name for `event_type`, which is copied likewise.
+        address: Another dialect's name for `peer_address`, which is copied likewise.
+    """
 
     peer_id: Text
     event_type: Text = ""
@@ -616,9 +633,12 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class CustomMetrics(Body, frozen=True, gc=False):
-    """The metrics in a message: those that changed, or all of them (`is_complete`), so that a missing one was removed.
+    """The custom metrics in a message.
 
-    removed: names that no longer exist: sent as null, or found by comparing two complete sets
+    Attributes:
+        metrics: The metrics by name: all of them if `is_complete`, otherwise those that changed.
+        is_complete: Whether a metric that is missing from `metrics` no longer exists.
+        removed: The names of deleted metrics: sent as null, or found by comparing two complete sets.
     """
 
     metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
@@ -644,10 +664,10 @@ class CustomMetrics(Body, frozen=True, gc=False):
 class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     """An error of the gateway (guide, "Error"). Its text is only shown, and proves nothing about the node.
 
-    Only the demo gateway sends the last two fields.
-
-    lost:         how many messages it dropped
-    node_stopped: it sends this error instead of a status, because the node's process has ended
+    Attributes:
+        error: The text to show; "" if there is none.
+        lost: Only from the demo gateway: how many messages the gateway dropped.
+        node_stopped: Only from the demo gateway: the error replaces a status, because the node's process has ended.
     """
 
     error: Text = ""

@@ -144,7 +144,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     layout: str = ""
 
     def role_text(self, role: Role) -> str:
-        """Return what a role that this server reports is called, in lower case."""
+        """Return a role's display name in lower case. Without `reports_candidates`, a candidate is "leaderless"."""
         return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
 

@@ -31,7 +31,12 @@ class Allowance:
         self._spent = 0
 
     def spend(self, amount: int, now_ns: int) -> bool:
-        """Count an amount, even beyond the limit. Return whether this minute is still within the allowance."""
+        """Add an amount to the current minute's total, even beyond the limit. Return False if it is now exceeded.
+
+        Args:
+            amount: What was used, in the unit of `per_minute`.
+            now_ns: The current time. A new window begins if the current window is at least a minute old.
+        """
         if now_ns - self._since_ns >= MINUTE_NS:
             self._since_ns, self._spent = now_ns, 0
         self._spent += amount

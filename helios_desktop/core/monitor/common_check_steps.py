@@ -242,7 +242,10 @@ class GatewayChecks:
         self._watch_s = watch_s
 
     async def try_login(self) -> Verdict:
-        """Wait until the session has a token. Only the next step shows whether the gateway accepts it."""
+        """Start the session, and return the verdict of its login. Call it before the other steps.
+
+        Only `try_socket` shows whether the gateway accepts the token. A supplied token that has expired is a warning.
+        """
         session, credentials = self._session, self._session.endpoint.credentials
         started = await session.start()
         if isinstance(started, GatewaySession):

@@ -147,7 +147,11 @@ class RelayedFeed:
         self._held: Checkpoint | None = None
 
     def on_observation(self, observation: Observation) -> None:
-        """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""
+        """Handle a local tick, or an observation of this monitor's own connection to the relaying gateway.
+
+        A tick is applied. A lost connection sets `is_cut_off`, and is applied to every observer. An ordinary frame
+        means that the gateway no longer relays, so the monitor switches to a `DirectFeed` with an empty state.
+        """
         owner = self._owner
         if observation.kind is Kind.TICK:
             owner.apply(observation)

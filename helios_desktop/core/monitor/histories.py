@@ -54,7 +54,12 @@ def key_of(config: ClusterConfig) -> ClusterKey:
 
 
 def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
-    """Return the key for addresses as a user writes them, without invalid ones. `saved_id` is "" if not saved."""
+    """Return the key that identifies a cluster, for example in `find_history`.
+
+    Args:
+        addresses: Texts for `parse_addresses`. Invalid texts are skipped.
+        saved_id: The `SavedCluster.id`; "" if the cluster is not saved.
+    """
     places: set[str] = set()
     for text in addresses:
         with suppress(AddressError):

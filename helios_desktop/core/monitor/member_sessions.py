@@ -141,16 +141,16 @@ class MemberSessions:
         self._group = None
 
     def reconnect_to(self, node: str) -> None:
-        """Connect to the gateways of a node now, because another node reports that it is back."""
+        """End the backoff of each session with this node. Call it when another node reports that it is back."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
             if observer is not None and observer.node == node and observer.connection.phase is Phase.BACKOFF:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """Retry an absent gateway once per status period while others report, so that its return is seen in time.
+        """Shorten the backoff of refused or timed-out gateways to about one status period. Call it once per second.
 
-        Unless the leader is watched, nothing else would show it. Call this about once per second.
+        Unless the leader is watched, nothing else would reveal their return. It does nothing if all data is stale.
         """
         state = self._owner.state
         if all(observer.freshness.is_stale for observer in state.observers.values()):

@@ -192,7 +192,7 @@ class Monitor:
 
     @property
     def knows_members(self) -> bool:
-        """Return whether members were found through these addresses before, so that these cannot be misspelled."""
+        """Whether discovered members are remembered for the configured addresses, which must then be correct."""
         return self._known is not None and bool(self._known.addresses())
 
     def checkpoint(self) -> Checkpoint:
@@ -200,9 +200,10 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def run_past(self) -> None:
-        """Fold and record the past of the demo or of logs, in slices between which the event loop runs.
+        """Apply and record `config.past`, the earlier observations from the demo or from logs, if there are any.
 
-        Listeners are not called, so the past raises no alert. `run` begins with this, unless it was done before.
+        The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
+        itself; call it earlier only to have the state before connecting.
         """
         for observations in () if self.config.past is None else _slices(self.config.past.observations):
             applied = self._fold(observations)
@@ -294,10 +295,11 @@ class Monitor:
             listener()
 
     def add_gateways(self, config: ClusterConfig) -> bool:
-        """Take the name and the further addresses of `config`, while the open connections continue.
+        """Connect to the new addresses in `config` and adopt its name. Open connections and other settings stay.
 
         Returns:
-            False if that needs a new monitor: an address is left out, or the sessions are not one per address.
+            False if nothing was changed, and a new monitor is needed: `config` lacks a current address, or this monitor
+            is not running, is relayed, or does not have exactly one session per address.
         """
         is_one_each = self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
         if (

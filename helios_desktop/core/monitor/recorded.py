@@ -207,7 +207,7 @@ def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
 
 
 def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
-    """Return the file that says which alerts of a cluster were delivered; None for the demo, which never returns."""
+    """Return the path of a cluster's log of delivered alerts, below the journals' `folder`; None for the demo."""
     return None if _is_own_demo(config) else folder / "alerts" / f"{journal_of(config, folder).stem}.json"
 
 

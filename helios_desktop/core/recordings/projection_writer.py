@@ -11,13 +11,23 @@ from helios_desktop.core.model.event import RecordedObservation
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
-    """Return a checkpoint of the current state, with the samples added since the versions `known`; `{}` for all."""
+    """Encode a projection's current state and new graph samples as a checkpoint.
+
+    Args:
+        projection: The projection, which is not changed.
+        known: `versions(projection.series)` from the previous checkpoint; `{}` to include all samples.
+    """
     samples = new_samples(projection.series, known)
     return Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), samples)
 
 
 class ProjectionWriter:
-    """Records a projection: each observation, and regular checkpoints."""
+    """Writes a projection's observations and regular checkpoints to a journal.
+
+    Args:
+        appender: The open journal, which the caller closes.
+        projection: The source of the checkpoints. Apply observations to it first, then pass them to `record`.
+    """
 
     def __init__(self, appender: JournalAppender, projection: ClusterProjection) -> None:
         self.appender = appender

@@ -218,9 +218,15 @@ def state_before(reader: JournalReader) -> ClusterState:
 
 
 def state_at_time(reader: JournalReader, at_ns: int) -> ClusterState:
-    """Return the state at a time, or after the first observation if that is later; `now_ns` of the state says which.
+    """Return the cluster's state after the last observation received at or before a time.
 
-    Raises `EmptyError` and `sqlite3.Error`.
+    Args:
+        reader: The open recording.
+        at_ns: The time in epoch nanoseconds. A time before the recording stands for its start.
+
+    Raises:
+        EmptyError: The recording has no observations.
+        sqlite3.Error: The file cannot be read.
     """
     span_ns, runs = reader.span_ns(), reader.runs()
     if span_ns is None or not runs:
@@ -231,7 +237,12 @@ def state_at_time(reader: JournalReader, at_ns: int) -> ClusterState:
 
 
 def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
-    """Return the run that contains an observation, or the first run if the observation is before all."""
+    """Return the run that contains an observation.
+
+    Args:
+        runs: At least one run, oldest first, as from `JournalReader.runs`.
+        seq: The observation's number. A number before all runs selects the first run.
+    """
     return next((run for run in reversed(runs) if run.first_seq <= seq), runs[0])
 
 

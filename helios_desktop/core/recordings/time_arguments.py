@@ -44,7 +44,11 @@ Instant = int | TimeOfDay | BeforeEnd
 
 
 def parse_span(text: str) -> int:
-    """Return the nanoseconds of `90`, `90s`, `30m`, `1h30m` or `2d`. Raises `InstantError`."""
+    """Return a duration such as `90s`, `30m`, `1h30m` or `2d` in nanoseconds. A bare number means seconds.
+
+    Raises:
+        InstantError: The text is not a duration, or the duration is zero or too long.
+    """
     span_ns = 0
     if _SPAN.fullmatch(text):
         span_ns = round(sum(Decimal(count) * _UNITS_S[unit] * NS for count, unit in _PART.findall(text)))

@@ -20,7 +20,10 @@ class OutputError(click.ClickException):
 
 
 class Command(click.Command):
-    """A command with `check_option_values`, whose help is written with `collected_output`."""
+    """A click command that rejects an option in place of a value, as in `--out --force`.
+
+    It raises `OutputError` if its help cannot be written.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments, and return those that are left. Raises `click.UsageError` and `OutputError`."""
@@ -67,7 +70,7 @@ def run_program(program: click.Command, name: str, arguments: Sequence[str] | No
 
 
 def completion_variable(name: str) -> str:
-    """Return the environment variable with which a shell asks this program for completion."""
+    """Return the shell completion variable for a program's name: `_HELIOS_DESKTOP_COMPLETE` for `helios-desktop`."""
     return f"_{name.replace('-', '_').upper()}_COMPLETE"
 
 

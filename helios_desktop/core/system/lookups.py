@@ -8,7 +8,10 @@ from typing import Any
 
 
 def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
-    """Let the loop, and so aiohttp, look up host names in threads that nothing waits for."""
+    """Replace the loop's `getaddrinfo`, so that a hanging DNS lookup delays neither other lookups nor the exit.
+
+    Call it once per loop, before any connection is made. It also applies to aiohttp.
+    """
     loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
 
 

@@ -122,9 +122,11 @@ def open_secret(path: Path) -> BinaryIO:
 
 
 def keep_permissions(old: Path, new_descriptor: int) -> None:
-    """Give an open file the permissions of the file that it will replace, if there is one. Raises OSError.
+    """Copy a file's permission bits to its replacement. Does nothing on Windows. Raises OSError.
 
-    Another user's file does not decide who can read what root writes.
+    Args:
+        old: The file to be replaced. It is ignored if it is missing, not a regular file, or, as root, another user's.
+        new_descriptor: The file descriptor of the open replacement.
     """
     with suppress(FileNotFoundError):
         status = old.lstat()

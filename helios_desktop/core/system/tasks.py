@@ -20,7 +20,7 @@ _log = logging.getLogger(__name__)
 
 
 def report_error(error: BaseException, name: str = "a background task") -> None:
-    """Pass an unexpected error to the exception handler of the running loop, which logs it."""
+    """Pass an unexpected error to the running loop's exception handler, with the message "<name> failed"."""
     asyncio.get_running_loop().call_exception_handler({"message": f"{name} failed", "exception": error})
 
 

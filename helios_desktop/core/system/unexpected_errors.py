@@ -23,7 +23,7 @@ class ErrorReporter:
         self._reported: set[str] = set()
 
     def report(self, error: BaseException | None) -> None:
-        """Log the error and notify the user, unless it only asks the program to exit."""
+        """Log an error, and notify the user the first time. Ignores None, `SystemExit` and `KeyboardInterrupt`."""
         if error is None or isinstance(error, (SystemExit, KeyboardInterrupt)):
             return
         _log.error("unhandled error", exc_info=error)
@@ -41,7 +41,7 @@ class ErrorReporter:
 
     @contextmanager
     def installed(self) -> Iterator[None]:
-        """Report the errors of all threads. If a native library crashes, Python writes the traceback to the log."""
+        """Within the `with` block, `report` uncaught exceptions of all threads, and log native crashes."""
         before = sys.excepthook, threading.excepthook
         sys.excepthook = lambda _kind, error, _traceback: self.report(error)
         threading.excepthook = lambda details: self.report(details.exc_value)

@@ -230,9 +230,9 @@ class Timeline:
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def counts(self, chosen: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
-        """Return how many rows each of these kinds selects with this filter.
+        """Return, for each of `kinds`, how many rows match the filter `chosen`.
 
-        Periodic messages are in no index: with a text or with nodes, counting those of a long range takes long.
+        Periodic messages are not indexed. Counting them over a long range is slow if the filter has a text or nodes.
         """
         counts = self._index.counts(kinds, chosen) + Counter(row.kind for row in self._other_rows(kinds, chosen))
         if RowKind.PERIODIC in kinds and self._periodic is not None:
@@ -264,7 +264,7 @@ class Timeline:
         return [row.note for row in self._others if row.note is not None]
 
     def event(self, number: int) -> Event | None:
-        """Return an event with its message as it arrived; None if it was dropped or deleted."""
+        """Return the event `number` (see `Row.event`) with its raw message; None if it was dropped or deleted."""
         return self._index.kept.get(number) or (None if self._reader is None else self._reader.event(number))
 
     def _rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:

@@ -27,7 +27,8 @@ _OLD_S: Final = 600
 class LogEnd(Struct, frozen=True, gc=False, omit_defaults=True):
     """The lines that show why the last process of a member has failed; none if there are no such lines.
 
-    age_s: since the last line of that process
+    Attributes:
+        age_s: The time since the last line of that process.
     """
 
     lines: Annotated[tuple[LogLine, ...], Meta(max_length=8)] = ()

@@ -42,7 +42,8 @@ _log = logging.getLogger(__name__)
 class MemberFinder:
     """Finds the members that the server at one address lists. All ids are etcd's decimal ones.
 
-    seen: the members that have responded at the address, if that can be a front
+    Attributes:
+        seen: The members that have responded at the address, if the address can be a front.
     """
 
     def __init__(self, endpoint: Endpoint, route: Route, may_try: Callable[[], bool]) -> None:

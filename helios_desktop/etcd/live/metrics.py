@@ -18,9 +18,10 @@ from helios_desktop.core.model.report import DiskWrites
 class _Histogram(NamedTuple):
     """The histogram of one kind of write, in seconds.
 
-    recommended_ms: etcd's documentation recommends a lower 99th percentile (FAQ, "apply entries took too long")
-    slow_ms:        above this, a write is slow. It is a limit of a bucket, about ten times the recommendation: after
-                    0.1 s the leader should have sent a heartbeat, and at 0.25 s etcd's own alert rules warn
+    Attributes:
+        recommended_ms: etcd's documentation recommends a lower 99th percentile (FAQ, "apply entries took too long").
+        slow_ms: Above this, a write is slow. It is a limit of a bucket, about ten times the recommendation: after 0.1 s
+            the leader should have sent a heartbeat, and at 0.25 s etcd's own alert rules warn.
     """
 
     name: str
@@ -32,7 +33,8 @@ class _Histogram(NamedTuple):
 class _Field(NamedTuple):
     """A metric that becomes a field of `Measurement` as it is. It can be missing, and is ignored if it is impossible.
 
-    digits: it is rounded to so many significant digits, since noise makes a recording large
+    Attributes:
+        digits: The value is rounded to this many significant digits, since noise makes a recording large.
     """
 
     field: str
@@ -134,10 +136,11 @@ Metrics = Mapping[str, float]
 class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
     """What is recorded of a response to `/metrics`.
 
-    values:      the gauges, and how much each counter rose since the last response. Zeros are left out, except
-                 for the gauges in `FIELDS`
-    interval_ms: the time since the last response; None if there was none from this process
-    uptime_s:    how long the process has been running; None if that is unknown
+    Attributes:
+        values: The gauges, and how much each counter rose since the last response. Zeros are left out, except for the
+            gauges in `FIELDS`.
+        interval_ms: The time since the last response; None if there was none from this process.
+        uptime_s: How long the process has been running; None if that is unknown.
     """
 
     took_ms: Amount

@@ -50,8 +50,9 @@ _TIME: Final = re.compile(rb"\d{1,11}$", re.MULTILINE)
 class LogRequest(NamedTuple):
     """Which part of a log to read: what is at most `age_s` old, and of that the last `max_bytes` of each file.
 
-    on_bytes:      is called on the event loop with the size of each part that arrives
-    keeps_earlier: also return the older lines of these files
+    Attributes:
+        on_bytes: Called on the event loop with the size of each part that arrives.
+        keeps_earlier: Also return the older lines of these files.
     """
 
     age_s: int
@@ -76,9 +77,10 @@ class LogRequest(NamedTuple):
 class NodeLog(NamedTuple):
     """The lines of a `LogRequest`. Their numbers count from where the reading began.
 
-    now_ns:    when they were read, by the clock of their machine and in whole seconds
-    offset_ns: how far that clock is ahead of ours, to about a second
-    size:      how many bytes were read
+    Attributes:
+        now_ns: When they were read, by the clock of their machine and in whole seconds.
+        offset_ns: How far that clock is ahead of ours, to about a second.
+        size: How many bytes were read.
     """
 
     files: Sequence[LogFile] = ()

@@ -41,8 +41,9 @@ _MARGIN_NS: Final = 60 * NS
 class _Machine:
     """The way to the log of one member.
 
-    member_id: etcd's decimal one; "" if it is unknown
-    error:     why there is no login, or no log
+    Attributes:
+        member_id: etcd's decimal id; "" if it is unknown.
+        error: Why there is no login, or no log.
     """
 
     endpoint: Endpoint

@@ -73,13 +73,15 @@ _UPTIME_TOLERANCE_NS: Final = 3 * NS
 class EtcdMemory(Struct, frozen=True, gc=False):
     """What is needed to read the later responses of a member. All ids are etcd's decimal ones.
 
-    listed:     the member list that has the names. A learner refuses that request, and has the list of another member
-    listed_ns:  when that list arrived
-    leader_id:  the leader that it names, "0" for none; leader_ns: since when it has done so in this term
-    connect_ms: how long a TCP handshake takes
-    contacts:   with all peers by id, also those from which it expects no messages
-    link_bytes: the last intervals between two scrapes, without a break
-    slowdown:   that of the session
+    Attributes:
+        listed: The member list that has the names. A learner refuses that request, and has the list of another member.
+        listed_ns: When that list arrived.
+        leader_id: The leader that it names, "0" for none.
+        leader_ns: Since when it has done so in this term.
+        connect_ms: How long a TCP handshake takes.
+        contacts: The contact with each peer by id, including peers from which the member expects no messages.
+        link_bytes: The last intervals between two scrapes, without a break.
+        slowdown: The session's factor on the usual polling periods.
     """
 
     member_id: str = "0"

@@ -53,7 +53,8 @@ class ResponseHeader(Struct, frozen=True, gc=False):
 class Member(Struct, frozen=True, gc=False):
     """A member in the member list. It has no name and no client URL before it has started for the first time.
 
-    node_id: what this program calls it; "" as etcd sends the list, and set by `MemberList.identified`
+    Attributes:
+        node_id: What this program calls it; "" as etcd sends the list, and set by `MemberList.identified`.
     """
 
     id: Text = msgspec.field(name="ID", default="0")
@@ -165,8 +166,9 @@ class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
 class TimedStatus(Struct, frozen=True, gc=False):
     """What is observed of a request for a status.
 
-    connect_ms: how long a TCP handshake took when that was last measured; 0 if it never was
-    response:   None if the request timed out although the member's metrics respond
+    Attributes:
+        connect_ms: How long a TCP handshake took when that was last measured; 0 if it never was.
+        response: None if the request timed out although the member's metrics respond.
     """
 
     took_ms: Amount

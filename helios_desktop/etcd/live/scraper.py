@@ -35,8 +35,9 @@ _log = logging.getLogger(__name__)
 class MetricsResponse(NamedTuple):
     """The metrics of a member.
 
-    took_s: how long the request took
-    time_s: the member's clock, in whole seconds since the epoch; None if it sent none
+    Attributes:
+        took_s: How long the request took.
+        time_s: The member's clock, in whole seconds since the epoch; None if it sent none.
     """
 
     metrics: Metrics
@@ -115,7 +116,8 @@ def _inflated(body: bytes, encoding: str | None) -> bytes:
 class Scraper:
     """Reads the metrics of one member. Create it on a running event loop, and `close` it, which leaves the route open.
 
-    port: where they were found; None before that
+    Attributes:
+        port: Where the metrics were found; None before that.
     """
 
     def __init__(self, route: Route) -> None:
@@ -131,8 +133,12 @@ class Scraper:
     async def read(self, member_id: str) -> MetricsResponse:
         """Return the metrics from the port that had them last, or else from the first that has them.
 
-        member_id: hexadecimal; "" if it is unknown. A port can belong to another member, or to another program
-        Raises `CallError`.
+        Args:
+            member_id: The member's hexadecimal id; "" if it is unknown. A port can belong to another member, or to
+                another program.
+
+        Raises:
+            CallError: The request to the known port failed, or no port has the metrics.
         """
         if self.port is not None:
             return await self._request(self.port, member_id)

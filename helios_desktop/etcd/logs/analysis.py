@@ -47,7 +47,9 @@ _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 def read_history(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -> list[LogHistory]:
     """Return the history of each cluster in the files, the one with most evidence first.
 
-    known: the names of the present members by their ids, if the cluster was asked
+    Args:
+        files: The parsed logs, of any members and clusters.
+        known: The names of the present members by their ids; None if the cluster was not asked.
     """
     histories = [with_warnings(_history(cluster), cluster, files) for cluster in identify(files, known)]
     return [_with_strays(history, histories) for history in histories]

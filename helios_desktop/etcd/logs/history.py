@@ -11,10 +11,11 @@ from helios_desktop.etcd.logs.parse.line import LogLine
 class LoggedMember(Struct, frozen=True, gc=False):
     """A member that any of the logs mentions.
 
-    name:      its name if a log has it; otherwise that of its host or file, or else its id
-    member_id: hexadecimal, without leading zeros
-    covered:   the times for which its own log is there, whether it ran or not; none if it is only mentioned
-    offset_ns: how far its clock was ahead
+    Attributes:
+        name: Its name if a log has it; otherwise that of its host or file, or else its id.
+        member_id: The hexadecimal id, without leading zeros.
+        covered: The times for which its own log is there, whether it ran or not; none if it is only mentioned.
+        offset_ns: How far its clock was ahead.
     """
 
     name: str
@@ -27,8 +28,10 @@ class LoggedMember(Struct, frozen=True, gc=False):
 class RaftStep(Struct, frozen=True, gc=False):
     """From `at_ns` until its next step, this was the member's own state. The role is UNKNOWN while it does not run.
 
-    leader:  None if it has none
-    members: the names of all members as it knows them; learners: those of them that do not vote
+    Attributes:
+        leader: The member's leader; None if it has none.
+        members: The names of all members as it knows them.
+        learners: The members that do not vote.
     """
 
     at_ns: int
@@ -45,11 +48,13 @@ class RaftStep(Struct, frozen=True, gc=False):
 class LoggedFault(Struct, frozen=True, gc=False):
     """Something that was wrong with some members, or planned work.
 
-    cause:    the name of a rule in `cluster/rules`
-    since_ns: when it began, as far as that is known; until_ns: None if the logs end first
-    text:     a sentence with the evidence, in the present tense
-    lines:    the few lines that show it, the best one first
-    is_lost:  its members took no part in the cluster meanwhile
+    Attributes:
+        cause: The name of a rule in `cluster/rules`.
+        since_ns: When it began, as far as that is known.
+        until_ns: When it ended; None if the logs end first.
+        text: A sentence with the evidence, in the present tense.
+        lines: The few lines that show it, the best one first.
+        is_lost: Whether its members took no part in the cluster meanwhile.
     """
 
     cause: str
@@ -74,7 +79,8 @@ class LoggedFault(Struct, frozen=True, gc=False):
 class LoggedOutage(Struct, frozen=True, gc=False):
     """A time without a leader, or in which an alarm refused writes. Each range contains the true time.
 
-    is_end_seen: False if `ended_ns` is only the last time at which lines show it
+    Attributes:
+        is_end_seen: False if `ended_ns` is only the last time at which lines show it.
     """
 
     began_ns: tuple[int, int]
@@ -87,7 +93,8 @@ class LoggedOutage(Struct, frozen=True, gc=False):
 class LogHistory(Struct, frozen=True, gc=False):
     """The history of one cluster. All lists are in the order of time.
 
-    remarks: sentences about what is missing or was corrected, such as a clock
+    Attributes:
+        remarks: Sentences about what is missing or was corrected, such as a clock.
     """
 
     cluster_id: str

@@ -55,9 +55,11 @@ class State(Struct, frozen=True, gc=False, omit_defaults=True):
 class Conclusion(Struct, frozen=True, gc=False, omit_defaults=True):
     """What has changed for the observer, which has the name of its member.
 
-    log_ends:     nothing is known about the member until its next state
-    begins, ends: a condition; `number` is the same in both
-    layout:       that of `LogFile`, in the first one
+    Attributes:
+        log_ends: Whether nothing is known about the member until its next state.
+        begins: A condition that begins, or None.
+        ends: Whether a condition ends. It has the same `number` as when it began.
+        layout: The `LogFile.layout`, in the first conclusion only.
     """
 
     cluster_id: str = ""
@@ -77,8 +79,9 @@ class _ConcludedLine(Struct, gc=False):
 class LogMemory(Struct, frozen=True, gc=False):
     """What is remembered about a member.
 
-    numbers:    those of the conditions in its report
-    stopped_ns: when its process ended; None while it runs
+    Attributes:
+        numbers: The `Conclusion.number` of each condition in the member's report.
+        stopped_ns: When its process ended; None while it runs.
     """
 
     numbers: tuple[int, ...] = ()

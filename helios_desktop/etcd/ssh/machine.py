@@ -42,7 +42,8 @@ _HAS_ADDRESS: Final = (
 class Attempts:
     """Spaces out attempts that fail, since each can add lines to an auth log. Some failures wait for the user.
 
-    failure: of the last attempt; None if it worked
+    Attributes:
+        failure: The failure of the last attempt; None if it worked.
     """
 
     def __init__(self, *, has_user: bool) -> None:
@@ -85,9 +86,10 @@ class Attempts:
 class SshMachine:
     """A machine to log in to. Failures are raised as `CallError`.
 
-    address:    as the user gave it, without a path
-    peer:       a host that only a member list has named, to log in to with the settings of `address`; "" for none
-    has_served: whether a user of it has found all that it needs there
+    Attributes:
+        address: The address as the user gave it, without a path.
+        peer: A host that only a member list has named, to log in to with the settings of `address`; "" for none.
+        has_served: Whether a user of it has found all that it needs there.
     """
 
     def __init__(self, machines: "SshMachines", address: Address, peer: str) -> None:
@@ -334,7 +336,8 @@ def session_failure(error: NotStartedError) -> Failure:
 class SshMachines:
     """All machines of one cluster. Get it from `acquire`, and `release` it.
 
-    may_ask: whether the next login may have to wait for the user
+    Attributes:
+        may_ask: Whether the next login may have to wait for the user.
     """
 
     _shared: ClassVar[WeakValueDictionary[Hashable, "SshMachines"]] = WeakValueDictionary()

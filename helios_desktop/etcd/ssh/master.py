@@ -201,8 +201,12 @@ class Master:
     ) -> SshChannel:
         """Return a stream to a fixed bash script, once that runs. Raises `NotStartedError`, too.
 
-        script:   one line without `!` and backslashes, since the user's shell can be any
-        password: for sudo. It is sent only if sudo asks, so the script never gets it, and only once
+        Args:
+            script: One line without `!` and backslashes, since the user can have any shell.
+            *arguments: The script's arguments, from `$1` on.
+            as_root: Whether to run the script with sudo.
+            password: The password for sudo; None runs `sudo -n`. It is sent at most once, and only if sudo asks, so the
+                script never gets it.
         """
         sudo = ("sudo", "-n") if password is None else ("sudo", "-S", "-k", "-p", SUDO_PROMPT)
         bash = ("bash", "-c", f"echo {self._marker}; {script}", "helios-desktop", *arguments)

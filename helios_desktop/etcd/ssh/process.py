@@ -18,10 +18,11 @@ _GRACE_S: Final = 1.0
 class Process(asyncio.SubprocessProtocol):
     """A child in a session of its own, so that it cannot read the terminal and does not get its Ctrl-C.
 
-    errors:    the end of its standard error
-    exited:    is set when it has ended
-    on_output: is called with each part of its standard output, if that is a pipe
-    on_change: is called when `errors` has grown, and when it has ended
+    Attributes:
+        errors: The end of its standard error.
+        exited: Set when it has ended.
+        on_output: Called with each part of its standard output, if that is a pipe.
+        on_change: Called when `errors` has grown, and when it has ended.
     """
 
     def __init__(self, on_output: Callable[[bytes], None] = lambda _data: None) -> None:

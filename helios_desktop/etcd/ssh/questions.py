@@ -25,8 +25,10 @@ class Secret(NamedTuple):
 def secrets_for(text: str, host: str, *, may_share: bool) -> tuple[Secret, ...]:
     """Return which secrets can answer a question of `ssh`; none if an answer works only once, like a one-time code.
 
-    host:      the destination, as `ssh` names it. Other hosts are jump hosts
-    may_share: whether it may get a password that was typed for another machine
+    Args:
+        text: The prompt of `ssh`.
+        host: The destination, as `ssh` names it. Other hosts are jump hosts.
+        may_share: Whether `host` is allowed to get a password that was typed for another machine.
     """
     if _PASSPHRASE.fullmatch(text.strip()):
         return (Secret(text),)

@@ -69,7 +69,10 @@ class NotificationService:
                 await _call(bus, Message(NAME, PATH, NAME, "CloseNotification", signature="u", body=[number]))
 
     async def show_count(self, count: int) -> None:
-        """Try to show a badge on the program's icon in docks with Unity's interface, such as Ubuntu's and KDE's."""
+        """Show `count` as a badge on the program's dock icon; 0 hides the badge. Failures are ignored.
+
+        Only docks with Unity's launcher interface, such as Ubuntu's and KDE's, show the badge.
+        """
         # `setBadgeNumber` fails: Qt uses the program's name in an object path, in which D-Bus allows no hyphen.
         path = "/com/canonical/unity/launcherentry/1"
         update = {"count": Variant("x", count), "count-visible": Variant("b", count > 0)}

@@ -79,7 +79,15 @@ class Tray(QObject):
             self.icon.setToolTip(tip)
 
     def show_message(self, key: object, notice: Notice) -> bool:
-        """Ask the system to show a notification at the tray icon. Return False if that is known to be impossible."""
+        """Ask the system to show a notification at the tray icon.
+
+        Args:
+            key: Emitted with `message_clicked` if the user clicks the notification. Only the latest key is kept.
+            notice: The texts and the urgency. The sound is ignored.
+
+        Returns:
+            False if the icon is hidden, or if the system does not support such notifications.
+        """
         if not (self.icon.isVisible() and QSystemTrayIcon.supportsMessages()):
             return False
         self._key = key

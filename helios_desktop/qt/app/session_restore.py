@@ -68,7 +68,7 @@ class SessionFile:
             return LastSession()
 
     def write(self, last: LastSession) -> None:
-        """Save the session. If the disk is full, the next start only has less to open."""
+        """Replace the file with this session. An `OSError`, such as a full disk, is ignored."""
         with contextlib.suppress(OSError):
             write_atomically(self.path, msgspec.json.encode(last))
 

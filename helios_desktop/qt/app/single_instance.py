@@ -57,7 +57,7 @@ class OpenRequest(Struct, frozen=True):
 
     @property
     def can_be_forwarded(self) -> bool:
-        """False for standard input or a pipe, which only this process can read."""
+        """Whether another process can open all `logs`: False for standard input, a pipe or a missing path."""
         return all(path != STANDARD_INPUT and (path.is_file() or path.is_dir()) for path in self.logs)
 
     def encode(self) -> bytes:
@@ -83,9 +83,9 @@ class SingleInstance:
         self._server.setSocketOptions(QLocalServer.SocketOption.UserAccessOption)
 
     def forward(self, request: OpenRequest) -> bool:
-        """Return whether another instance accepted the request.
+        """Send `request` to the running instance of the app, and return whether that instance accepted it.
 
-        If there is no other instance, this one accepts requests from now on.
+        The call blocks. If no instance runs, this process starts to listen, and returns False; then call `serve`.
         """
         for _attempt in range(2):
             socket = QLocalSocket()

@@ -192,7 +192,12 @@ class SavedClusterRow(RowButton):
         self._update()
 
     def show_last_state(self, last_state: LastKnownState | None, now_ns: int) -> None:
-        """Show the summary of the journal; None if nothing is recorded. Before this call, no state is shown."""
+        """Show the cluster's last known health and the size of its history. Before this call, neither is shown.
+
+        Args:
+            last_state: The result of `read_last_state`; None shows that nothing is recorded.
+            now_ns: The current time in epoch nanoseconds, up to which the age of the state is counted.
+        """
         if last_state is None:
             symbol, state = "question", ("Unknown", "never reached")
             self._opened = "Not opened yet", "Nothing recorded"
@@ -248,7 +253,13 @@ class SavedClusterRow(RowButton):
 
 
 class RecordingRow(RowButton):
-    """A recording that was opened or saved recently."""
+    """The clickable row of a recent recording or journal on the start page.
+
+    Args:
+        view: Supplies the theme and the time format.
+        recording: The file to show.
+        now_ns: The current time in epoch nanoseconds, which decides whether the date reads "today".
+    """
 
     def __init__(self, view: ViewContext, recording: RecentRecording, now_ns: int) -> None:
         super().__init__()

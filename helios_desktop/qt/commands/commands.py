@@ -49,7 +49,11 @@ _MENU_ROLES: Final = {
 
 
 class Commands(QObject):
-    """The actions of a window, whose shortcuts work in all of it. Call `set_context` when it shows another source."""
+    """Creates a `QAction` for each of `actions`, with shortcuts that work anywhere in `window`.
+
+    `commands[id]` returns the `QAction`, and iteration yields the `Action` objects. Call `set_context` whenever the
+    window shows something else.
+    """
 
     def __init__(self, window: QMainWindow, actions: Iterable[Action]) -> None:
         super().__init__(window)
@@ -160,7 +164,7 @@ class Menus:
                 menu.addSeparator()
 
     def show_saved_clusters(self, saved_clusters: Iterable[SavedCluster]) -> None:
-        """List the saved clusters."""
+        """Replace the entries of the *Saved clusters* submenu, which is disabled while it is empty."""
         self.saved.clear()
         for saved_cluster in saved_clusters:
             # Qt right-aligns the text after a tab, like a shortcut.

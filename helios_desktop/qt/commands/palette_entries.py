@@ -55,7 +55,10 @@ class Titles:
 
         A word matches if a word of the title begins with it. It ranks lower if only a keyword does, and last if its
         letters occur in the title in the same order, from the beginning of a word on: `btl` finds "Back to live".
-        `recent` maps the indices of recently used titles to their place in that list: these come first in their rank.
+
+        Args:
+            query: The typed text. Case and accents are ignored, and "" matches all titles.
+            recent: Maps the index of a title to how recently it was used, 0 for the latest. It only breaks ties.
         """
         recent = recent or {}
         typed = normalize(query[:_MAX_LETTERS]).strip()

@@ -32,7 +32,10 @@ class _UnusableError(Exception):
 
 
 def absolute_path(text: str) -> str:
-    """Return a typed path in a form that works from any folder; "" for none. Links stay: a renewal may move them."""
+    """Return a typed path as an absolute path, with `~` expanded; "" for blank text.
+
+    Symbolic links are not resolved, because renewing a certificate can change their target.
+    """
     text = text.strip()
     # `Path.expanduser` raises an error for an unknown user.
     return str(Path(os.path.expanduser(text)).absolute()) if text and "\0" not in text else text  # noqa: PTH111
@@ -65,7 +68,12 @@ def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNot
 
 
 def describe_key(path: str, cert_path: str) -> FileNote:
-    """Describe a private key, and whether it belongs to the client certificate. Either path can be ""."""
+    """Describe a private key, and whether it matches the client certificate. An unreadable key results in a note.
+
+    Args:
+        path: The PEM file of the key; "" to look for the key in the certificate's file.
+        cert_path: The PEM file of the client certificate; "" for none.
+    """
     certificate = _read_if_possible(cert_path)
     has_certificate = read_pem(certificate) is not None
     if not path and _KEY not in certificate:

@@ -132,7 +132,12 @@ def progress(check: ClusterCheck) -> CheckSummary:
 
 
 def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
-    """Return the summary of a test that has ended."""
+    """Return the verdict, the steps and the members to show for a connection test.
+
+    Args:
+        check: A test that has ended. For a running test, use `progress`.
+        now_ns: The current time in epoch nanoseconds, to say how long ago a certificate expired.
+    """
     summary = _ready(check) if check.is_ready else _failed(check, now_ns)
     members = () if check.state is None else tuple(_member_rows(check.state))
     return replace(summary, steps=_step_rows(check), members=members)

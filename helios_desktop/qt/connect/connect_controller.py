@@ -119,13 +119,20 @@ class ConnectController:
         self._start(partial(self._open_each, saved_clusters))
 
     def sign_in_now(self, config: ClusterConfig) -> None:
-        """Ask for the credentials of a cluster from the command line. That replaces a dialog that is open."""
+        """Ask for the credentials of `config` in the Connect dialog, and then connect. Return without waiting.
+
+        Use it for a cluster that the command line names. Unlike `sign_in_again`, it cancels any open Connect dialog,
+        and is queued instead of ignored while another command runs.
+        """
         for dialog in self._window.findChildren(ConnectDialog):
             dialog.reject()
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)), can_wait=True)
 
     def sign_in_again(self, config: ClusterConfig) -> None:
-        """Ask for the credentials again, with the other fields filled in."""
+        """Ask for the credentials of `config` in the Connect dialog, and then connect. Return without waiting.
+
+        The other fields are filled in. The call is ignored while another command of this controller runs.
+        """
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
     def reconnect(self, cluster: OpenCluster) -> None:

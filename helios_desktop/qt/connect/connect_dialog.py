@@ -119,9 +119,11 @@ class ConnectDialog(ModalDialog):
         self.form.keep.setText("Remember password" if is_persistent else "Remember password for this session")
 
     def accept(self) -> None:
-        """Test what is entered, unless that is done, and close if it works. A saved cluster is edited without a test.
+        """Test the connection unless it has been tested, and accept the dialog once the test has passed.
 
-        After a test that has found an outage, it closes too: that is when a monitor is needed most.
+        A further call connects anyway if the running test has found a working server, or if the failed test
+        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. Log files, and a cluster
+        that is edited with `only_saves`, are accepted without a test.
         """
         check = self.test.check
         if self.has_logs and self.logs.paths:

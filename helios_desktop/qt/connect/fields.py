@@ -132,7 +132,7 @@ class FormRow(QWidget):
         self.show_note()
 
     def show_note(self, text: str = "", *, is_problem: bool = False) -> None:
-        """Show a text below the field; "" for the hint."""
+        """Show `text` below the field, styled as an error if `is_problem`. "" restores the row's initial `hint`."""
         show_text(self.note, text or self.hint)
         show_kind(self.note, "problem" if is_problem else "faint")
         self.note.setVisible(bool(self.note.text()))

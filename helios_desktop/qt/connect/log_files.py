@@ -32,7 +32,7 @@ class LogFiles(QWidget):
 
     @property
     def paths(self) -> tuple[Path, ...]:
-        """What is in the list."""
+        """The listed log files and folders, from top to bottom."""
         return tuple(Path(self.list.item(row).data(Qt.ItemDataRole.UserRole)) for row in range(self.list.count()))
 
     def add(self, paths: Iterable[Path]) -> None:

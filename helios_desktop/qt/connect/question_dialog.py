@@ -15,9 +15,14 @@ from helios_desktop.qt.widgets.labels import make_note
 
 
 class QuestionDialog(ModalDialog):
-    """A question above `window`, or above the dialog that is open in it.
+    """Asks for a password or a confirmation that SSH needs. If the dialog is accepted, read `answer`.
 
     Enter alone never answers: it cancels a confirmation, and an empty secret cannot be sent.
+
+    Args:
+        window: The parent, unless a `ModalDialog` is open. The question then appears above that dialog.
+        cluster: The name of the cluster, which is shown unless it equals the host.
+        question: The host, the text, and whether the answer is a secret.
     """
 
     def __init__(self, window: QWidget, cluster: str, question: Question) -> None:
@@ -78,10 +83,10 @@ class Questions:
         self._names: dict[tuple[Address, ...], str] = {}
 
     def ask_for(self, config: ClusterConfig) -> Ask:
-        """Return the function that asks on behalf of this cluster.
+        """Return the callback with which a cluster's connections ask the user, for example for an SSH password.
 
-        It is the same one for the same addresses, also if the cluster gets a name after its test, because only
-        connections with the same function share their logins and answers.
+        The same addresses and jump hosts always get the same callback, even if the cluster is renamed, because only
+        connections with the same callback share their logins and answers.
         """
         addresses = (*config.jump_hosts, *config.addresses)
         self._names[addresses] = config.name

@@ -23,9 +23,14 @@ _NO_END: Final = 2**62
 
 
 class SampleLoader:
-    """Loads periods from one recording on demand, and calls `changed` when they have arrived.
+    """Loads the graphs' samples from a journal or recording in the background.
 
-    Use it in the window's thread, and `close` it. If the file cannot be read, it stays empty; the timeline shows why.
+    Call `open`, then `request` for each visible range, and finally `close`, all in the window's thread. An unreadable
+    file results in no recorded periods, not in an error.
+
+    Args:
+        tasks: Runs the reading.
+        changed: Called when data has been loaded, which the next `request` returns.
     """
 
     def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:

@@ -91,10 +91,10 @@ class GraphSelection:
         return [key for key in found if self._has(key)] or [self.latency, COMMIT_RATE]
 
     def with_latency(self, keys: Sequence[str]) -> Sequence[str]:
-        """Return the graph keys of an incident with `LATENCY` first, or last if they begin with the lag.
+        """Return an incident's graph keys with `LATENCY` added or moved: last if they begin with `LAG`, else first.
 
-        The first and the last graph always have room. The keys are unchanged if there are none, or if the source
-        measures its disks instead of RPCs.
+        A short canvas drops the graphs in the middle first. `keys` is returned unchanged if it is empty, or if the
+        source's latency graph is `WAL_FSYNC`.
         """
         if self.latency == WAL_FSYNC or not keys:
             return keys

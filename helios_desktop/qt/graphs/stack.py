@@ -18,7 +18,15 @@ from helios_desktop.qt.style.measures import scaled
 
 
 class GraphStack(pg.GraphicsLayoutWidget):
-    """A transparent view, with `box` above all plots. Its parent paints lanes and gutter, and causes the repaints."""
+    """A transparent pyqtgraph view with plots one below the other, and their time axis. Call `arrange`, then `draw`.
+
+    The view does not repaint itself. Its parent must cause the repaints, and paints the lanes and the gutter.
+
+    Attributes:
+        box: The `TimeBox` that covers the lanes and the plots, and handles the mouse.
+        axis: The time axis.
+        plots: The plots from top to bottom. Unused plots are hidden.
+    """
 
     def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

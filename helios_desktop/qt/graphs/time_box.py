@@ -46,7 +46,10 @@ class TimeBox(pg.ViewBox):
         self._selection.setBrush(theme.accent)
 
     def place(self, at: QPointF) -> tuple[int, int]:
-        """Return the time in nanoseconds and the number of the lane at a point of the scene. Both can be outside."""
+        """Return (time in epoch nanoseconds, lane index) for a point in scene coordinates.
+
+        The top lane has the index 0. Neither value is clamped: the time may be out of view, and the lane may not exist.
+        """
         point = self.mapSceneToView(at)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         return round(point.x() * NS), math.floor(point.y())
 

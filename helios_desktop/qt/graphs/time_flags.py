@@ -18,7 +18,14 @@ from helios_desktop.qt.widgets.painting import measure_text
 
 
 class TimeFlag(NamedTuple):
-    """A time as `text` in `colour` on `fill`. `place` is in the coordinates of the canvas."""
+    """A label that marks a time on the time axis.
+
+    Attributes:
+        place: The rectangle of the label, in canvas coordinates.
+        text: The formatted time.
+        fill: The background.
+        colour: The colour of the text.
+    """
 
     place: QRectF
     text: str
@@ -26,7 +33,7 @@ class TimeFlag(NamedTuple):
     colour: QColor
 
     def paint(self, painter: QPainter, px: int) -> None:
-        """Draw the flag with letters of this size."""
+        """Draw the label on the canvas. `px` is the font size, as for `ui_font`."""
         centre = self.place.center()
         painter.fillRect(self.place, self.fill)
         draw_text(painter, centre.x() - measure_text(self.text, px) / 2, centre.y(), self.text, self.colour, px)

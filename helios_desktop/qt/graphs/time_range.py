@@ -141,7 +141,12 @@ class VisibleRange(QObject):
         return end_s - length_s, end_s
 
     def text(self, times: TimeStyle, present_ns: int) -> str:
-        """Return the current range: `5 min`, `03:12:00 – 03:14:30` if it is today, or `28 Dec 22:00 – 29 Dec 06:00`."""
+        """Return the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
+
+        Args:
+            times: The time format.
+            present_ns: The current time in epoch nanoseconds. A range within that day is written without a date.
+        """
         if self.selected is None:
             return length_text(self.shown_length_s)
         start_ns, end_ns = (round(at_s * NS) for at_s in self.selected)
@@ -203,7 +208,12 @@ class RangeMenu(QMenu):
         button.clicked.connect(self._open)
 
     def show_range(self, times: TimeStyle, present_ns: int) -> None:
-        """Write the current range on the button."""
+        """Write the current range on the button.
+
+        Args:
+            times: The time format.
+            present_ns: The current time in epoch nanoseconds. A range within that day is written without a date.
+        """
         text = self._range.text(times, present_ns)
         if text != self._button.text():
             self._button.show_parts(text, "")

@@ -501,7 +501,13 @@ def pretty(text: str) -> str:
 
 
 def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
-    """Return `at_ns` as `03:12:09`, as `23 Dec 03:12` on another day than `now_ns`, or as an age; "" for None."""
+    """Return a time as `03:12:09`, `23 Dec 03:12` or `5 min ago`.
+
+    Args:
+        at_ns: The time in epoch nanoseconds; None returns "".
+        now_ns: The current time. The date is included if `at_ns` is on another day.
+        times: The time format. `TimeStyle.RELATIVE` selects the age.
+    """
     if at_ns is None:
         return ""
     if times is TimeStyle.RELATIVE:

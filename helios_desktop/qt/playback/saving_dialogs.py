@@ -162,7 +162,10 @@ class SaveController:
     ) -> SaveDialog | None:
         """Open and return the dialog that saves a recording. If nothing is recorded, show an error and return None.
 
-        The arguments are the time ranges to offer, as for `time_span_options`.
+        Args:
+            selected: Start and end of the user's selection in epoch nanoseconds, to offer as the default; or None.
+            view: Start and end of the graphs' visible range, to offer too; or None.
+            description: The shown incident, whose period is offered first; or None.
         """
         kind = FileKind(
             "Save a recording",
@@ -176,7 +179,10 @@ class SaveController:
     ) -> SaveDialog | None:
         """Open and return the dialog that writes a report. If nothing is recorded, show an error and return None.
 
-        The arguments are the time ranges to offer, as for `time_span_options`.
+        Args:
+            selected: Start and end of the user's selection in epoch nanoseconds, to offer as the default; or None.
+            view: Start and end of the graphs' visible range, to offer too; or None.
+            description: The shown incident, whose period is offered first; or None.
         """
         kind = FileKind(
             "Incident report",

@@ -115,7 +115,12 @@ class _Value(QWidget):
 
 
 class NodeCard(RowButton):
-    """A button that shows `card`. `links` take the place of the values that are turned off."""
+    """The card of one node, filled with `show_card`. A click opens or closes the node's details in `view`.
+
+    Attributes:
+        card: The shown contents.
+        links: One link per value column, which replaces the value while its subscription is turned off.
+    """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()

@@ -230,7 +230,11 @@ QWidget[health="critical"] ToolButton[kind="primary"] { background: ${text}; col
 
 
 def header_sheet(px: int) -> str:
-    """Return the style sheet of a narrow table header, whose sections would ignore a font that is set on it."""
+    """Return the style sheet for a compact `QHeaderView`, whose sections would ignore `setFont`.
+
+    Args:
+        px: The font size in pixels, before scaling with the system's font.
+    """
     return f"QHeaderView::section {{ padding: 0 1px; font-size: {scaled(px)}px; }}"
 
 

@@ -142,7 +142,7 @@ class Theme:
         return font
 
     def band(self, level: Health) -> StateColours:
-        """Return the colours of an area that shows this state. A healthy one is the window itself."""
+        """Return the colours of a header or card that shows `level`. If healthy, the fill is `background`."""
         match level:
             case Health.HEALTHY:
                 return StateColours(self.background, self.text, self.text_secondary, self.text_tertiary, self.surface)

@@ -89,7 +89,10 @@ class Pager:
         return self._page(rows, len(rows) - later == STEP)._replace(has_newer=later == STEP)
 
     def followed(self) -> Page:
-        """Return the shown rows with the new arrivals. A group can have thousands of rows, so older rows are reused."""
+        """Return the shown page with new rows added at the top, for a list that follows the present.
+
+        The result is that of `newest` if the shown rows cannot be reused, for example because there are too many.
+        """
         shown, head = self._shown, self._timeline.newest(self._query, STEP)
         if len(head) < STEP:
             return self._page(head, False)

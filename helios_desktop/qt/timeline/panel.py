@@ -156,7 +156,7 @@ class TimelinePanel(QWidget):
             self._load(Pager.held if self._is_held else Pager.followed)
 
     def show_range(self, span_ns: SpanNs | None) -> None:
-        """List only the time range that was selected on the graphs; None for no limit."""
+        """List only the rows in the graphs' selected range: (start, end) in epoch nanoseconds, or None to clear it."""
         self._selected_ns = span_ns
         self._show_query()
 

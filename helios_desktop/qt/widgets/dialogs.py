@@ -55,7 +55,7 @@ def resize_to_screen(window: QWidget, width: int, height: int) -> None:
 
 
 def bring_up(dialog: QDialog) -> None:
-    """Show a dialog beside the window, which remains usable, and raise it if it is hidden."""
+    """Show a non-modal dialog, raise it and activate it. Return without waiting for it to close."""
     dialog.show()
     dialog.raise_()
     dialog.activateWindow()

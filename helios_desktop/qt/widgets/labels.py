@@ -156,7 +156,12 @@ def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Norma
 
 
 def make_note(text: str = "", *, kind: str = "dim") -> QLabel:
-    """Return a label for whole sentences, which wrap and can be selected."""
+    """Return a label for plain text that wraps and can be selected.
+
+    Args:
+        text: The initial text.
+        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+    """
     label = make_label(text, kind=kind)
     label.setWordWrap(True)
     label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
@@ -201,7 +206,12 @@ def _layout_size(label: QLabel) -> tuple[int, int, int]:
 
 
 def show_kind(widget: QWidget, kind: str) -> None:
-    """Select the rules of the style sheet for this `kind` of widget; "" for the plain ones."""
+    """Set the widget's `kind` property, by which the style sheet selects its rules, and restyle the widget.
+
+    Args:
+        widget: The widget to restyle.
+        kind: For a label: heading, dim, faint, warning or problem. "" for the normal look.
+    """
     _restyle(widget, "kind", kind)
 
 

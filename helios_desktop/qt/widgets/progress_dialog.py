@@ -32,7 +32,7 @@ class ProgressDialog(ModalDialog):
         self.show_progress(0)
 
     def show_progress(self, done: float) -> None:
-        """Show a share from 0 to 1. At 0, the bar only shows that something happens."""
+        """Show the completed fraction, from 0 to 1. Exactly 0 shows an indeterminate progress bar."""
         self.bar.setRange(0, _STEPS if done else 0)
         self.bar.setValue(round(done * _STEPS))
 

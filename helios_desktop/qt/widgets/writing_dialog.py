@@ -105,7 +105,10 @@ class WritingDialog(ModalDialog):
         super().closeEvent(event)
 
     def start(self) -> None:
-        """Write the file, after asking if that replaces one. Needs the running loop."""
+        """Start to write the file named in `path`, and ask first if it exists. Needs the running event loop.
+
+        The call is ignored while a file is being written. Without a file name, the dialog shows an error.
+        """
         if self.is_writing:
             return
         path = self._typed_path()
@@ -228,7 +231,7 @@ class WritingDialog(ModalDialog):
 
 
 def radio_rows(choices: Iterable[tuple[QRadioButton, QLabel]]) -> QLayout:
-    """Return a column of choices, each with its details behind it."""
+    """Return a vertical layout with one row per pair: the radio button, and the label at its right."""
     return stacked(*(row_of(*choice) for choice in choices), spacing=0)
 
 

@@ -292,7 +292,7 @@ class DemoPanel(QWidget):
 
 
 class FaultButton(QPushButton):
-    """A button that calls `run`, and shows whether its fault `is_on`. The cluster decides that, not the click."""
+    """The button of a fault in the demo. A click only calls `run`; use `show_state` to mark the fault as active."""
 
     def __init__(self, run: Callable[[], None]) -> None:
         super().__init__()
@@ -302,7 +302,12 @@ class FaultButton(QPushButton):
         self.clicked.connect(lambda _is_checked: run())
 
     def show_state(self, text: str, duration: str = "") -> None:
-        """Set the text, and for how long the fault has been on; "" if it is off."""
+        """Update the button's text, its highlight and `is_on`.
+
+        Args:
+            text: The name of the fault.
+            duration: How long the fault has been active, such as `12 s`; "" if it is not active.
+        """
         self.is_on = bool(duration)
         self.setText(f"{text}: {duration}" if duration else text)
         self.setAccessibleName(f"{text}, on" if duration else text)

@@ -29,7 +29,12 @@ _VERSION: Final = 4
 
 
 def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
-    """Return the title: number of active alerts, cluster, environment, and whether it is a replay."""
+    """Return the window title, such as `(2) prod-eu [PROD] · Helios` or `REPLAY · prod-eu · Helios`.
+
+    Args:
+        source: The shown cluster; None for only the name of the app.
+        alerts: The number of alerts, shown in parentheses unless it is 0.
+    """
     if alerts:
         return f"({alerts}) {window_title(source)}"
     if source is None:

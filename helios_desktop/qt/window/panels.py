@@ -173,7 +173,11 @@ class Panels(QWidget):
         self.side.open("inspector")
 
     def add_actions(self, commands: Commands) -> None:
-        """Add the buttons below the explanation of the health and below the details of an event."""
+        """Add *Incident report*, *Copy as text* and *Bookmark* to the *Why?* page and the event details. Call it once.
+
+        Args:
+            commands: Must have the actions `recording.report` and `notes.bookmark`.
+        """
         for page in (self.why, self.inspector):
             page.add_action("Incident report…", commands["recording.report"])
             page.add_button("Copy as text", page.copy_text)

@@ -178,7 +178,7 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def popover(self) -> SubscriptionsPopover:
-        """The popover is created on first use, so that the window appears sooner."""
+        """The popover with the switches of the topics. It is created on first use, so the window appears sooner."""
         if self._popover is None:
             self._popover = SubscriptionsPopover(self._view, self)
         return self._popover

@@ -76,7 +76,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
 
 def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
-    """Describe all connections by the worst of them."""
+    """Return the state of the worst active connection at `now_ns` (epoch nanoseconds), and how many are live."""
     observers = active_observers(state)
     if not observers:
         return ConnectionText(Health.UNKNOWN, "Disconnected" if state.observers else "Connecting")
@@ -99,7 +99,7 @@ def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
 
 
 def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
-    """Return severity and name of the phase of a connection."""
+    """Return severity and text, such as `Connecting`, of a connection's state at `now_ns` (epoch nanoseconds)."""
     match observer.connection.phase:
         case Phase.IDLE:
             # No connection reports this phase. It stands in for one that a checkpoint of another version lacks.
@@ -123,7 +123,11 @@ def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
 
 
 def cause_of(observer: ObserverState, now_ns: int) -> Cause:
-    """Return the cause of a problem, for `explain`; NONE if there is none, or while it is connecting."""
+    """Return the cause of a connection's problem at `now_ns` (epoch nanoseconds), which `explain` puts into words.
+
+    The result is `Cause.NONE` if the connection works, is closed or is being opened, and also if it is open but the
+    gateway no longer responds at all.
+    """
     match observer.connection.phase:
         case Phase.BACKOFF | Phase.REJECTED:
             return observer.connection.cause
@@ -310,7 +314,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
     @property
     def level(self) -> Health:
-        """Critical only if there will be no further attempt."""
+        """The severity: `CRITICAL` if the connection was rejected and is not retried, otherwise `DEGRADED`."""
         return Health.CRITICAL if self.observer.connection.phase is Phase.REJECTED else Health.DEGRADED
 
     @property
@@ -341,9 +345,13 @@ class ProblemTracker:
         self._shown = ""
 
     def update(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
-        """Remember the failures of `observers`, all connections of one cluster, and return the worst; None for none.
+        """Remember the current failures, and return the worst problem; None if no connection has a problem.
 
         Of equally severe problems, the one that the previous call returned is preferred.
+
+        Args:
+            observers: All connections of one cluster. Connections that are left out are forgotten.
+            now_ns: The time at which the connections are judged, in epoch nanoseconds.
         """
         named = {observer.name: observer for observer in observers}
         self._known = {

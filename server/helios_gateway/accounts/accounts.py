@@ -42,6 +42,9 @@ class Passwords:
     """Hashes and verifies passwords with argon2id, using the parameters that OWASP recommends.
 
     Each call takes about 20 MB and 50 ms, so never call it in the event loop.
+
+    Args:
+        hasher: A hasher with other parameters; None for the recommended parameters.
     """
 
     def __init__(self, hasher: PasswordHasher | None = None) -> None:

@@ -114,7 +114,12 @@ class AccessRules:
 
 
 class AccessPolicy:
-    """Applies the access rules. `rules` can be replaced at any time."""
+    """Decides which hosts, origins and users are allowed to send requests.
+
+    Args:
+        rules: The rules at the start. The property `rules` can be set at any time.
+        rejections: Counts and logs what is rejected.
+    """
 
     def __init__(self, rules: AccessRules, rejections: RejectionLog) -> None:
         self._rejections = rejections

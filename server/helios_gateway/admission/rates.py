@@ -135,7 +135,7 @@ class FailureBackoff(Generic[K]):
         return 0.0 if failed is None else max(0.0, failed.until_s - now_s)
 
     def add_failure(self, key: K, now_s: float) -> None:
-        """Count a failed attempt."""
+        """Count a failed attempt, and start the key's next wait at `now_s`, by the same clock as in `wait_s`."""
         failed = self._failures.get(key)
         if failed is None or now_s - failed.until_s > self._policy.longest_s:
             failed = self._failures[key] = _Failures(0, now_s)

@@ -63,7 +63,7 @@ class RejectionLog:
         self._log_throttled(f"login {reason}", who, why)
 
     def log_wrong_login(self, who: str) -> None:
-        """Log a login that failed its check. `AuthService` counts it."""
+        """Log a login with wrong credentials from the address `who`. `AuthService` counts it."""
         self._log_throttled("login wrong", who, "a login was refused: wrong username or password, or account disabled")
 
     def _log_throttled(self, category: str, who: str, why: str) -> None:

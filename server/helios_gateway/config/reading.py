@@ -61,7 +61,13 @@ class LoadedConfig:
         return self.overrides.get(path) or (option if option and self.file is None else f"[{path[0]}] {path[1]}")
 
     def error(self, path: KeyPath, message: str) -> ConfigError:
-        """Return an error that begins with the file and line of the key, unless that is overridden."""
+        """Return an error about a key, for the caller to raise.
+
+        Args:
+            path: The section and the key.
+            message: The text for the user. File and line are put before it, unless there is no file or the key is
+                overridden.
+        """
         if self.file is None or path in self.overrides:
             return ConfigError(message)
         return ConfigError(f"{self.file}, line {line_of(self.text, path)}: {message}")
@@ -123,7 +129,7 @@ def _variables(environment: Mapping[str, str]) -> Iterator[tuple[KeyPath, Config
 
 
 def variable_name(path: KeyPath) -> str:
-    """Return the environment variable that overrides a key."""
+    """Return the environment variable that overrides a `(section, key)`, such as `HELIOS_GATEWAY_SERVER_PORT`."""
     return f"{PREFIX}{path[0].upper()}_{path[1].upper()}"
 
 

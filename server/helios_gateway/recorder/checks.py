@@ -27,6 +27,10 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
     """Return why the cluster's state is unknown; "" if the cluster is observed.
 
     A cluster is observed while a member reports, and also while its members are proved to be down.
+
+    Args:
+        state: The monitor's current state.
+        now_ns: The current time, from `Monitor.now_ns`.
     """
     health = assess(state, now_ns)
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))

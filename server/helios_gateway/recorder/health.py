@@ -15,7 +15,14 @@ if TYPE_CHECKING:
 
 
 class RecorderHealth(GatewayHealth):
-    """Ready means that it observes, records and delivers for every cluster, also if all nodes of one are down."""
+    """Decides whether a recorder is ready: it observes, records and delivers alerts for every cluster.
+
+    The recorder can be ready even if all nodes of a cluster are down.
+
+    Args:
+        clusters: The served clusters by name. The constructor starts to listen to their notices.
+        overload: Reports whether the recorder is overloaded.
+    """
 
     def __init__(self, clusters: Mapping[str, ObservedCluster], overload: Overload) -> None:
         super().__init__(clusters)

@@ -11,6 +11,9 @@ MAX_THREADS: Final = 64
 
 
 def isolate_blocking_calls(loop: asyncio.AbstractEventLoop) -> None:
-    """Give the loop enough threads, and look up each host name independently of the others."""
+    """Keep a hanging call or DNS lookup from delaying the others. Call this once, when the loop starts.
+
+    The loop gets a new default executor of up to `MAX_THREADS` threads, and looks up each host name independently.
+    """
     loop.set_default_executor(ThreadPoolExecutor(MAX_THREADS))
     isolate_lookups(loop)

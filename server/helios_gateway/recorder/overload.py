@@ -55,7 +55,7 @@ class Overload:
         self._hold_s = _FIRST_HOLD_S
 
     async def run(self) -> None:
-        """Measure until cancelled."""
+        """Sample the event loop's delay and the CPU time periodically, and pass them to `add`, until cancelled."""
         loop = asyncio.get_running_loop()
         while True:
             due_s, cpu_s = loop.time() + _PERIOD_S, time.process_time()

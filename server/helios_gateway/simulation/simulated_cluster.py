@@ -70,6 +70,10 @@ class SimulationClock:
     It interpolates between points at which both times are known. The result is never in the future and never before
     the start of the cluster. It stays the same for each point in time, except while a step is computed and after
     hundreds of speed changes.
+
+    Args:
+        simulated_s: The simulated time of the first point.
+        wall_ns: The wall-clock time of the first point, in nanoseconds since the epoch.
     """
 
     def __init__(self, simulated_s: float, wall_ns: int) -> None:
@@ -94,7 +98,10 @@ class SimulationClock:
             del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2], self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
     def resume(self, wall_ns: int) -> None:
-        """Check for a jump of the wall clock before the simulation advances, so that earlier times are not distorted.
+        """Record a jump of the wall clock, if there was one. Call it before each step of the simulation.
+
+        After a jump, such as a laptop's sleep, simulated times from now on are mapped from `wall_ns`. Earlier ones keep
+        their wall-clock times.
 
         Args:
             wall_ns: The time since the epoch from which the simulation continues. Nothing changes if it is close to the

@@ -59,7 +59,10 @@ def comparisons(state: ClusterState) -> dict[int, ComparedData]:
 
 
 def confirmed_difference(state: ClusterState) -> ComparedData | None:
-    """Return the last confirmed difference, unless a later comparison found the same data on all its sides."""
+    """Return the last comparison that confirmed different data hashes among the members; None if there is none.
+
+    The result is also None if a later comparison found only equal hashes, with a member of each of the former groups.
+    """
     found = None
     for compared in comparisons(state).values():
         if compared.is_confirmed:

@@ -231,9 +231,13 @@ class Evidence:
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, hung_ns)
 
     def is_connecting(self, node: str | None = None) -> bool:
-        """Return whether the first attempt to reach this member, or any, has not ended or not begun.
+        """Return whether the monitor's first attempt to connect to a member may still be pending.
 
-        A login with SSH can take many seconds. Other members are tried after the second status of the first one.
+        A login with SSH can take many seconds, and other members are only tried after the second status of the first
+        member. Always False without `Capabilities.lists_servers`.
+
+        Args:
+            node: The member's id; None for any member.
         """
         observers = self.state.observers.values()
         if not self.capabilities.lists_servers or any(
@@ -248,9 +252,10 @@ class Evidence:
         )
 
     def is_watched(self, node: str) -> bool:
-        """Return whether the monitor tries to reach the member's own server.
+        """Return whether the monitor reads the member's own server, or tries to connect to it.
 
-        A server names its member only when it responds. So if enough have never done that, one of them is this one.
+        A server names its member only when it responds. So a member without an observer also counts, if there are at
+        least as many failing servers without a name as there are such members.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)

@@ -76,9 +76,10 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's status and metrics are both slow. A slow disk or an overload delays only one of them.
+    """Return whether a member seems to lack CPU time: both its status and its metrics are at least `STARVED_MS` late.
 
-    A delay that all members share can be that of the monitor's link, as far as distance can explain it.
+    A slow disk or an overload delays only one of the two. The threshold is raised by the delay of the fastest other
+    member, up to `BEYOND_DISTANCE_MS`, because the monitor's own link can cause that part.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -96,13 +97,16 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def lately(evidence: Evidence, node: str) -> list[Measurement]:
-    """Return the member's measurements of the last request timeout plus the delay of metrics, oldest first."""
+    """Return the member's recent measurements, oldest first; none if the latest is not current.
+
+    Recent means within `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, multiplied by the slowdown of polling.
+    """
     since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's last syncs took so long that each write waits, and longer than a hiccup in total."""
+    """Return whether a member's latest log syncs averaged `SLOW_SYNC_MS` or more, and took over `HICCUP_MS` in all."""
     synced = (measurement for measurement in reversed(lately(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS

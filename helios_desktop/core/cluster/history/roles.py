@@ -114,7 +114,11 @@ def _uncertain_ends(
 
 
 def kept_since_ns(state: ClusterState) -> int | None:
-    """Return since when the state has all leaders and outages; None if it has not dropped any."""
+    """Return the time from which the state's leaderships, blind spans and outages are complete.
+
+    Returns:
+        Nanoseconds since the Unix epoch; None if none of these lists has reached `MAX_SPANS`, so nothing was dropped.
+    """
     starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
     if len(state.outages) >= MAX_SPANS:
         starts_ns.append(state.outages[0].began_ns[1])

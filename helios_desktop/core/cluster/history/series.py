@@ -108,12 +108,16 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def held(self) -> "SeriesKey":
-        """The key of the series of the times at which this series only repeats its last value to continue its line."""
+        """The key of a marker series, which all series with this `kind` and `observer` share.
+
+        The marker has a sample at each time at which the monitor repeated the last values to continue their lines. Use
+        it to distinguish these repeats from reported samples.
+        """
         return SeriesKey("held", self.kind, "value", self.observer)
 
     @property
     def is_bound(self) -> bool:
-        """Whether the series is the minimum or the maximum beside an average. Its graph is read by the average."""
+        """Whether this is the "min" or "max" series of an "rpc_range" graph, whose main line is the average."""
         return self.kind == "rpc_range" and self.stat in ("min", "max")
 
 
@@ -341,7 +345,7 @@ class Series:
         self.last_s += by_s
 
     def drop_before(self, time_s: float) -> None:
-        """Drop the samples before this time, except the latest one."""
+        """Drop the samples before `time_s` (seconds since the Unix epoch), but never the last remaining sample."""
         while self._count > 1 and self._times[self._start] < time_s:
             self._drop_oldest()
 
@@ -404,7 +408,7 @@ class SeriesStore:
             series.shift(by_s)
 
     def drop_before(self, time_s: float) -> None:
-        """Drop the samples before this time, except the latest one of each series."""
+        """Drop the samples before `time_s` (seconds since the Unix epoch). Each series keeps at least one sample."""
         for series in self._series.values():
             series.drop_before(time_s)
 

@@ -72,11 +72,16 @@ class _Candidate:
 
 
 def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
-    """Return at least one fault, in the order in which they began. An effect is a fault if no cause accounts for it.
+    """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
+
+    A span of a rule with `Scope.EFFECT` becomes a fault of its own only if no cause accounts for it.
 
     Args:
         spans: The spans of one incident: at least one, and all with a cause in `RULES`.
         is_exact: The source has proved each span, so that even the shortest counts.
+
+    Returns:
+        At least one fault, in the order in which they began.
     """
     candidates = list(_candidates(spans))
     causes = [found for found in candidates if found.rule.scope is not Scope.EFFECT]

@@ -86,7 +86,11 @@ def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> 
 
 
 def episode_rows(row: IncidentRow) -> list[IncidentRow]:
-    """Return a row for each group of faults that overlapped, for a list in which an incident cannot be opened."""
+    """Split an incident's row into one row per episode (`episodes_of`), for a list whose rows cannot be expanded.
+
+    Returns:
+        The rows, oldest first; `[row]` if there is only one episode, or a fault has a cause that is not in `RULES`.
+    """
     incident = row.incident
     if any(fault.cause not in RULES for fault in incident.faults) or len(episodes := episodes_of(incident.faults)) == 1:
         return [row]

@@ -156,7 +156,11 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
 
 
 def duration_of(part: Part) -> str:
-    """Return how long a part lasted, such as `for at least 20 s`; "" if it lasts, or took less than a second."""
+    """Return how long a group of faults lasted, like `for at least 20 s`; "" if any is ongoing, or below a second.
+
+    Args:
+        part: At least one fault, oldest first, as from `parts_of`.
+    """
     ends_ns = [fault.until_ns for fault in part if fault.until_ns is not None]
     if len(ends_ns) < len(part) or max(ends_ns) - part[0].since_ns < NS:
         return ""

@@ -230,7 +230,13 @@ def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
 
 
 def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
-    """Return the event of a gap that ended. `node` is the observed node, "" if that is unknown."""
+    """Return the `gap` event for a gap that has ended.
+
+    Args:
+        gap: The gap, which becomes the body of the event.
+        node: The node that the gap's server observes; "" if unknown.
+        observation: What ended the gap. It gives the event its time.
+    """
     return Event("gap", observation.received_ns, "", gap.observer, node, gap, observation, (observation,))
 
 

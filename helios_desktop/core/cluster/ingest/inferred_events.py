@@ -63,7 +63,12 @@ def _received_ns(observation: Observation) -> int:
 
 
 def monitor_suspended(state: ClusterState, observation: Observation) -> Event | None:
-    """Return an event if ticks are missing: this machine was asleep, or the program was frozen."""
+    """Return a `monitor_suspended` event if this machine was asleep or the program was frozen; otherwise None.
+
+    Args:
+        state: The state whose `last_tick` is still the previous tick.
+        observation: The new tick. It counts if it is at least `SUSPENDED_AFTER_NS` after the previous tick.
+    """
     last = state.last_tick
     if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS:
         return None

@@ -27,9 +27,10 @@ def status_resumed_ns(state: ClusterState) -> int:
 
 
 def health_without_status(state: ClusterState) -> ClusterHealth | None:
-    """Return the view while Status is turned off, and until the first statuses after that; otherwise None.
+    """Return the unknown health to show while the Status topic is turned off; None if the health can be assessed.
 
-    The other messages are not enough to judge a cluster, and that no status arrives is no fault.
+    The other messages are not enough to judge a cluster. After the topic is turned on again, the health stays unknown
+    until the connected servers have sent a status, for at most `STALE_AFTER_NS`.
     """
     if not state.off_spans:
         return None

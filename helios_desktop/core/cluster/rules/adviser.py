@@ -11,7 +11,11 @@ from helios_desktop.core.model.report import MemberReport
 
 
 class Adviser:
-    """Advises on a cluster that has no tool, instructions or measurements, like Helios. A plugin has a subclass."""
+    """Supplies the parts of advice that depend on the kind of cluster: commands, links and hints about metrics.
+
+    A plugin passes an instance of a subclass as `Plugin.adviser`. This base class suits a cluster without a command
+    line tool, instructions or measurements, like Helios.
+    """
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
         """Return the steps with their commands and links filled in. An unknown command or link becomes "".
@@ -39,7 +43,7 @@ class Adviser:
         return ""
 
     def missing_metrics(self, _observer: ObserverState, /) -> str:
-        """Return what helps if a server sends a status, but no measurements."""
+        """Return advice for the user about a server that sends a status, but no measurements; "" if there is none."""
         return ""
 
     def missing_status(self, _report: MemberReport, /) -> str:

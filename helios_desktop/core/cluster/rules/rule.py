@@ -250,7 +250,12 @@ class Rule:
         return "{duration}" in self.resolved
 
     def is_visible(self, facts: Facts, node: str) -> bool:
-        """Return whether the present reports would show this trouble of a member, or of the cluster for ""."""
+        """Return whether the current reports would show this rule's fault, so that no finding means no fault.
+
+        Args:
+            facts: The input of the rules. Without any valid report, the result is False.
+            node: The member, for `can_see`. For "" (the cluster) or a former member, any valid report is enough.
+        """
         return bool(facts.evidence.valid) and (node not in facts.members or self.can_see(facts, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:

@@ -45,7 +45,15 @@ class Handover:
         self._until_ns = 0
 
     def add_old(self, text: str, now_ns: int) -> bool:
-        """Record a message of the old socket. Return whether it is time to `switch`."""
+        """Remember a message of the old socket, so that its duplicate from the new socket is dropped.
+
+        Args:
+            text: The message's JSON, which the caller still has to pass on.
+            now_ns: The current time, by the same clock in all calls.
+
+        Returns:
+            True if it is time to `switch`: the old socket has caught up with the new socket, or has taken too long.
+        """
         message = self._read(text)
         if message.kind is not Pong:
             self._delivered[message.content].append(message.sent_ns)

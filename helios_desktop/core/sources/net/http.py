@@ -151,7 +151,12 @@ class HttpClient:
             self.redactor.set_cookies(cookies)
 
     def describe_page(self, text: str, body: str) -> str:
-        """Return the failure detail `text`, plus the title of the HTML `body` and any proxy that may have sent it."""
+        """Return a `Failure.detail` for an unexpected web page, with its title and any proxy that may have sent it.
+
+        Args:
+            text: The beginning of the detail, such as "403 Forbidden". It must contain no secret.
+            body: The page's HTML. Its title is redacted and shortened.
+        """
         title = detail_of(self.redactor.detail(page_title(body)), _MAX_TITLE_CHARACTERS)
         return (text if title in text else f"{text}: “{title}”") + through(self._reading_proxy())
 
@@ -160,7 +165,12 @@ class HttpClient:
         return None if self._address.is_encrypted or self._loopback_only is not None else proxy_of(self._address)
 
     def find_interception(self, response: aiohttp.ClientResponse, body: str) -> Failure | None:
-        """Return the failure if a proxy or a web server has sent this response; otherwise None."""
+        """Return the failure if a proxy or a web server has responded in place of the API; otherwise None.
+
+        Args:
+            response: A response to a request of this client.
+            body: The response's text, which the caller has already read.
+        """
         address, headers = self._address, response.headers
         # The API of a gateway only asks for tokens.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
@@ -238,9 +248,10 @@ def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
 
 
 async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Return the body of a response. Raises `CallError` if it is larger, before or after inflating.
+    """Return the complete, decompressed body of a response.
 
-    aiohttp inflates only as much as is read.
+    Raises:
+        CallError: The body exceeds `max_bytes`, compressed or decompressed. The rest is not read.
     """
     body = await read_body(response, max_bytes + 1)
     if max(len(body), response.content.total_raw_bytes if body else 0) > max_bytes:

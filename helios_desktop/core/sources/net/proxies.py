@@ -34,7 +34,12 @@ class Proxy:
     url: "URL" = field(repr=False)
 
     def failure(self, detail: str, diagnosis: Diagnosis = Diagnosis.NONE) -> Failure:
-        """Return a failure of this proxy, which names the variable."""
+        """Return a `Cause.PROXY` failure.
+
+        Args:
+            detail: What went wrong, without secrets. The name of the proxy's environment variable is appended.
+            diagnosis: A refinement of the cause, if any.
+        """
         return Failure(Cause.PROXY, detail_of(f"{detail}; set by {self.variable}"), diagnosis=diagnosis)
 
     def refusal(self, status: int) -> Failure:

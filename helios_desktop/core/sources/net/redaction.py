@@ -52,17 +52,17 @@ class Redactor:
         self._all = sorted(self._permanent, key=len, reverse=True)
 
     def remember(self, secret: str) -> None:
-        """Redact another secret, such as the token from a login, until `_MAX_REMEMBERED` others follow."""
+        """Add a secret to redact, such as the token from a login. Only the 16 most recently added are kept."""
         self._recent[secret] = self._recent.pop(secret, frozenset()) or _spellings(secret)
         if len(self._recent) > _MAX_REMEMBERED:
             del self._recent[next(iter(self._recent))]
         self._collect()
 
     def set_cookies(self, cookies: Mapping[str, str]) -> None:
-        """Redact these cookies, in place of the last ones.
+        """Replace the cookies to redact, given as values by name.
 
-        The cookie of a load balancer can be the name of a node, so a value alone is hidden only if it looks like a key,
-        and stays in ordinary data.
+        A value without its `name=` is redacted only if it looks like a random key, and not in ordinary data, because a
+        load balancer's cookie can be the name of a node.
         """
         pairs = (f"{name}={value}" for name, value in cookies.items())
         self._cookie_values = frozenset[str]().union(*map(_spellings, filter(_KEY.search, cookies.values())))
@@ -97,9 +97,10 @@ class Redactor:
         return self._hide_in_strings(text, kept)
 
     def data(self, text: str) -> str:
-        """Return JSON without long secrets, such as tokens, and without any secret in `_TELLING_FIELDS`.
+        """Return the JSON text of an ordinary message with its secrets replaced by "…". For an error, use `error`.
 
-        Elsewhere a short password stays, because it can be a word of any status, such as the name of a node.
+        Secrets of 16 or more characters are replaced everywhere. Shorter secrets are replaced only in fields such as
+        "error", "message" and "password", because a short password can also be a node's name.
         """
         if not self.finds_secret(text):
             return text

@@ -86,7 +86,14 @@ class Tls:
         return context
 
     def load(self, protocol: str = HTTP_1) -> ssl.SSLContext:
-        """Return a new context from the files as they are now. Raises `TrustError`."""
+        """Read the certificate files, and return a new client context. Use `context` to get a cached context.
+
+        Args:
+            protocol: The ALPN protocol to offer: `HTTP_1` or `HTTP_2`.
+
+        Raises:
+            TrustError: A file is unreadable or invalid.
+        """
         path = self.ca_file
         try:
             with _readable(path) as ca_file:

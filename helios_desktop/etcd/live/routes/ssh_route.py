@@ -38,7 +38,8 @@ _CLOSED: Final = Failure(Cause.UNREACHABLE, "etcd closed the connection")
 class _Port:
     """The streams to one port. Each new one adds lines to the auth log, so they are spaced out if none lasts.
 
-    failure: why the last one has ended
+    Attributes:
+        failure: Why the last stream has ended.
     """
 
     streams: list["SshStream"] = field(default_factory=list)

@@ -52,10 +52,11 @@ _IF_MISSING: Final = {"bash": Diagnosis.NODE_WITHOUT_BASH, "openssl": Diagnosis.
 class Site:
     """One login, and what it needs to reach a member. Failures are raised as `CallError`.
 
-    target:       the member's host; "" for the machine itself
-    is_local:     whether the member runs on this machine
-    programs:     which of bash, openssl and etcd the machine has
-    distribution: with the real names of its files; None if none was found
+    Attributes:
+        target: The member's host; "" for the machine itself.
+        is_local: Whether the member runs on this machine.
+        programs: Which of bash, openssl and etcd the machine has.
+        distribution: The distribution, with the real names of its files; None if none was found.
     """
 
     machine: SshMachine

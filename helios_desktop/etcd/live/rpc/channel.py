@@ -38,7 +38,8 @@ _FLOODED: Final = Failure(Cause.SERVER_ERROR, "the response has too many HTTP/2 
 class _Frames:
     """Follows the HTTP/2 frames of a server, to limit them before they are decoded (RFC 9113 §4.1).
 
-    waiting: how many calls were made since the last response. A member that was frozen responds to all at once
+    Attributes:
+        waiting: How many calls were made since the last response. A member that was frozen responds to all at once.
     """
 
     def __init__(self) -> None:
@@ -75,8 +76,9 @@ class _Frames:
 class _Protocol(H2Protocol):
     """HTTP/2 with a server that may be hostile.
 
-    error:   what the transport has reported at its end
-    failure: why this side has ended the connection
+    Attributes:
+        error: What the transport has reported at its end.
+        failure: Why this side has ended the connection.
     """
 
     def __init__(self, config: Configuration, h2_config: H2Configuration) -> None:

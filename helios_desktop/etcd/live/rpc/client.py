@@ -43,8 +43,9 @@ class EtcdClient:
 
     Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
 
-    before_login: is awaited before the password is sent, and prevents that by raising `CallError`
-    on_lost:      is called before a connection that the member has closed is replaced
+    Attributes:
+        before_login: Awaited before the password is sent, and prevents that by raising `CallError`.
+        on_lost: Called before a connection that the member has closed is replaced.
     """
 
     def __init__(self, endpoint: Endpoint, route: Route) -> None:

@@ -38,8 +38,11 @@ def contact_faults(
 ) -> list[LoggedFault]:
     """Return the faults of members without contact.
 
-    outages: in the order of time. A member that campaigns in one of them need not be cut off
-    stops:   explain the times in which a member did not run
+    Args:
+        past: The cluster's past, with the timeline of each member.
+        transitions: The ends of the leaderships.
+        outages: The outages, oldest first. A member that campaigns during an outage need not be cut off.
+        stops: The faults that explain the times in which a member did not run.
     """
     faults = _freezes(past, transitions)
     proved = [outage for outage in outages if outage.is_proved]

@@ -20,8 +20,9 @@ from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 class LeaderTransition:
     """The end of a leadership.
 
-    handover: the line that shows a transfer.
-    stop:     that of the old leader, if it ended the leadership
+    Attributes:
+        handover: The line that shows a transfer.
+        stop: The downtime of the old leader, if it ended the leadership.
     """
 
     old: LoggedLeadership

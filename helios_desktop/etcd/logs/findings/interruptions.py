@@ -26,8 +26,9 @@ from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 class _Absence(NamedTuple):
     """A time in which a follower had no contact with the leader, or the leader sent nothing.
 
-    until_ns: it lasted at least until then
-    is_back:  the member then went on in the same leadership
+    Attributes:
+        until_ns: It lasted at least until then.
+        is_back: Whether the member then went on in the same leadership.
     """
 
     member: str

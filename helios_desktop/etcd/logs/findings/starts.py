@@ -78,9 +78,11 @@ _WAITING_REASONS: Final = (
 class StartFailure(NamedTuple):
     """Why one process has ended, or has not joined the cluster.
 
-    cause:   the name of a rule; meaning: what that says about the member, without a subject
-    quote:   the words of the log that show it
-    lines:   those that show it, the best one first
+    Attributes:
+        cause: The name of a rule.
+        meaning: What that says about the member, without a subject.
+        quote: The words of the log that show it.
+        lines: The lines that show the failure, the best first.
     """
 
     cause: str

@@ -56,8 +56,9 @@ _VARIANTS: Final = {ProcessEnd.CRASHED: "crashed", ProcessEnd.KILLED: "killed", 
 class Downtime:
     """A time in which a member did not run.
 
-    ended:    when its process ended; `since_ns` is the best estimate
-    until_ns: when it ran again; without `is_end_seen`, the last time at which it is known to have been down
+    Attributes:
+        ended: When its process ended; `since_ns` is the best estimate.
+        until_ns: When it ran again; without `is_end_seen`, the last time at which it is known to have been down.
     """
 
     member: str

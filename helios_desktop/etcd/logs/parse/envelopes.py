@@ -70,9 +70,10 @@ _ANY_YEAR: Final = 2001
 class Origin(NamedTuple):
     """Who wrote a line, as far as its envelopes show that.
 
-    scope:    whatever else separates writers, such as a namespace or a section of the file
-    host:     the pod, or else the machine
-    programs: those that its envelopes name, the outermost first
+    Attributes:
+        scope: Whatever else separates writers, such as a namespace or a section of the file.
+        host: The pod, or else the machine.
+        programs: The programs that the envelopes name, the outermost first.
     """
 
     scope: str = ""

@@ -139,8 +139,11 @@ def _regular_files(folder: Path) -> Iterator[tuple[Path, os.stat_result]]:
 class _Stream(io.RawIOBase):
     """Bytes whose beginning is known in advance, and which simply end where they are damaged.
 
-    end:  the position from which nothing more is read, if there is one
-    wait: is called before each read
+    Args:
+        wait: Called before each read.
+
+    Attributes:
+        end: The position from which nothing more is read; None for no limit.
     """
 
     def __init__(self, source: Any, on_bytes: Callable[[int], None], wait: Callable[[], None] = lambda: None) -> None:

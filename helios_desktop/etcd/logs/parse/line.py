@@ -8,16 +8,18 @@ from msgspec import Struct
 class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
     """A line that matters, without its envelope, and without secrets.
 
-    file, number: where it is; the first line has the number 1. In an export, the records are counted
-    at_ns:        its time by the clock of its member
-    level:        etcd's, or "systemd" for what systemd or the kernel says about its process. A panic or fatal error
-                  of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope
-                  of such a line has no time, it has that of the line before
-    fields:       those that `messages.py` lists. Lists are joined with commas; booleans are "true" or "false". Of a
-                  request, only `key` (a prefix) is left; of a response, `response size`
-    count:        how many similar lines it stands for, as the worst of them, or else the first. They are from one
-                  second, unless the log is very long
-    span_ns:      the times of the first and the last of these lines; None if `count` is 1
+    Attributes:
+        file: The file that contains the line.
+        number: The line number, from 1. In an export, the records are counted.
+        at_ns: Its time by the clock of its member.
+        level: etcd's level, or "systemd" for what systemd or the kernel says about its process. A panic or fatal error
+            of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope of such a
+            line has no time, it has that of the line before.
+        fields: The fields that `messages.py` lists. Lists are joined with commas; booleans are "true" or "false". Of a
+            request, only `key` (a prefix) is left; of a response, `response size`.
+        count: How many similar lines it stands for, as the worst of them, or else the first. They are from one second,
+            unless the log is very long.
+        span_ns: The times of the first and the last of these lines; None if `count` is 1.
     """
 
     file: str
@@ -43,9 +45,11 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
 class Burst(Struct, gc=False):
     """Similar warnings or errors in close succession, without secrets. Times are in seconds since the epoch.
 
-    member, peer: who wrote them, and whom they are about; "" if they do not say
-    worst_ns:     the longest duration that they report
-    is_last:      their member stopped after them
+    Attributes:
+        member: The member that wrote the lines; "" if unknown.
+        peer: The peer that the lines are about; "" if they name none.
+        worst_ns: The longest duration that they report.
+        is_last: Whether their member stopped after them.
     """
 
     level: str
@@ -70,16 +74,18 @@ class Burst(Struct, gc=False):
 class LogFile(Struct, frozen=True, gc=False):
     """One file, or one entry of an archive. It can contain the lines of several members, one after the other or mixed.
 
-    host:       the machine according to the envelope, "" if that is unknown; or else the pod. There is a `LogFile`
-                for each, and for each etcd on it
-    lines:      in the order of the file
-    seconds:    the ranges of whole seconds since the epoch in which etcd wrote any line, also one that was not kept.
-                In a very long log, the shortest gaps are closed
-    total:      how many lines of etcd it has; unreadable: how many seem to be etcd's, but are damaged
-    remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
-    member_id:  of the member that runs on its machine now, if that was asked
-    layout:     the systemd unit that wrote it, or `POD`; "" if neither its envelope nor its path shows that
-    found:      what it has instead, if it is no log of etcd
+    Attributes:
+        host: The machine according to the envelope, "" if that is unknown; or else the pod. There is a `LogFile` for
+            each, and for each etcd on it.
+        lines: The lines that were kept, in the order of the file.
+        seconds: The ranges of whole seconds since the epoch in which etcd wrote any line, also one that was not kept.
+            In a very long log, the shortest gaps are closed.
+        total: How many lines of etcd it has.
+        unreadable: How many seem to be etcd's, but are damaged.
+        remark: Sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it.
+        member_id: The id of the member that runs on its machine now, if that was asked.
+        layout: The systemd unit that wrote it, or `POD`; "" if neither its envelope nor its path shows that.
+        found: What it has instead, if it is no log of etcd.
     """
 
     name: str

@@ -37,7 +37,8 @@ def rough_duration_ns(duration: Any) -> float:
 class LineKind:
     """Lines with one message, or with messages that differ only in ids and numbers.
 
-    rank: only for a flood, whose lines of one second are merged
+    Attributes:
+        rank: Groups and ranks the lines of a flood, whose lines of one second are merged; None for other kinds.
     """
 
     rank: Rank | None = None

@@ -79,11 +79,14 @@ _OUT_OF_MEMORY: Final = re.compile(r"(?:Memory cgroup o|O)ut of memory: Killed p
 class _Writer:
     """A program on a host that writes lines in one of etcd's formats.
 
-    at_s, stamp: the time of its last line, and that of this line's envelope
-    windows:     per flood, the seconds that one line stands for, if they are more than one
-    is_on_copy:  it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just to read it
-    undated:     the number, the envelope's time and the fields of its first lines, while no line has had a year
-    crash:       the number, the time and the text of a crash, while its stack trace can still show another program
+    Attributes:
+        at_s: The time of its last line.
+        stamp: The time in the envelope of that line.
+        windows: Per flood, the seconds that one line stands for, if they are more than one.
+        is_on_copy: Whether it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just
+            to read it.
+        undated: The number, the envelope's time and the fields of its first lines, while no line has had a year.
+        crash: The number, the time and the text of a crash, while its stack trace can still show another program.
     """
 
     is_etcd: bool = False
@@ -119,7 +122,10 @@ class _Flood:
 def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogFile]:
     """Return a `LogFile` for each etcd that has written to a file, or one with a `total` of 0 if there is none.
 
-    now_s: gives the year if no line has one. Without it, such lines are unreadable
+    Args:
+        name: The file's name.
+        chunks: The file's content, in consecutive parts.
+        now_s: The time since the epoch, which gives the year if no line has one. With 0, such lines are unreadable.
     """
     return _Parser(name, now_s).read(chunks)
 

@@ -36,10 +36,11 @@ _PEER_URLS: Final = (
 class MemberLog:
     """All lines of one member, in the order of time and without duplicates.
 
-    member_id: if no line has it, a key that is no id
-    covered:   the times for which its log is there
-    written:   the times in which it wrote any line, rounded down to seconds
-    slack_ns:  by how much its times can still be wrong after the correction by `offset_ns`
+    Attributes:
+        member_id: The member's id. If no line has it, a key that is not an id.
+        covered: The times for which its log is there.
+        written: The times in which it wrote any line, rounded down to seconds.
+        slack_ns: By how much its times can still be wrong after the correction by `offset_ns`.
     """
 
     member_id: str

@@ -31,7 +31,8 @@ _SIGNS_OF_LIFE: Final = frozenset(
 class LoggedLeadership:
     """One leader in one term. `stays` are those of all members with it, the earliest first.
 
-    elected: when it won. None if no log shows the election, but only its result
+    Attributes:
+        elected: When it won. None if no log shows the election, but only its result.
     """
 
     term: int

@@ -44,11 +44,13 @@ class Timers:
 class Run:
     """One process, or what the log has of it.
 
-    first:   its first line; `is_begin_seen` if that is its start
-    end:     the line with which it shut down or crashed
-    last_ns: it ran until then at least
-    config:  the member list with which it began. The earlier ones that it replayed are left out
-    changes: its later member lists; edits: the lines that say who was added, promoted or removed
+    Attributes:
+        first: Its first line; `is_begin_seen` if that is its start.
+        end: The line with which it shut down or crashed.
+        last_ns: It ran until then at least.
+        config: The member list with which it began. The earlier ones that it replayed are left out.
+        changes: Its later member lists.
+        edits: The lines that say who was added, promoted or removed.
     """
 
     first: LineEntry
@@ -76,8 +78,10 @@ class Run:
 class Stay:
     """A time in which a member followed one leader, or was it.
 
-    ballot:    its vote or candidacy in that term; pre_vote: the same in the round before it, which a transfer skips
-    left:      the line with which it gave up this leader. None if its process or its log ended first
+    Attributes:
+        ballot: Its vote or candidacy in that term.
+        pre_vote: The same in the round before it, which a transfer skips.
+        left: The line with which it gave up this leader. None if its process or its log ended first.
     """
 
     member: str

@@ -42,8 +42,14 @@ CHECK_DISK: Final = Step(
 def cannot_run(name: str, label: str, reason: str, why: str, advice: tuple[Step, ...], review: Step) -> Rule:
     """Return the rule for one reason. It explains more than a crash loop or a stopped process, which follow from it.
 
-    reason: a noun with its article, such as `a full disk`
-    advice: if it adds the member again, that needs a quorum, and a restore is advised without one
+    Args:
+        name: The name of the rule's file, and the `cause` of its incidents.
+        label: A few words for the tile of a member.
+        reason: A noun with its article, such as `a full disk`.
+        why: The explanation, without a full stop.
+        advice: What to do during the fault. The steps from `BACK_UP` on add the member again, which needs a quorum.
+            Without a quorum, a restore is advised instead.
+        review: What to do when the fault is over.
     """
     own = takewhile(lambda step: step != BACK_UP, advice)
     return Rule(

@@ -80,8 +80,9 @@ CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdct
 class SpaceUse(NamedTuple):
     """What takes most of the space.
 
-    kind:  `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file
-    cause: the rule that names it, if the evidence is enough for one
+    Attributes:
+        kind: `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file.
+        cause: The rule that names it, if the evidence is enough for one.
     """
 
     kind: str

@@ -89,7 +89,7 @@ class NatsClient(Client):
         old_style: bool = False,
         headers: dict[str, Any] | None = None,
     ) -> Msg:
-        """Send a request, and return its response."""
+        """Call nats-py's `Client.request`, with the same arguments and errors, but never lose a cancellation."""
         with cancellable():
             return await super().request(subject, payload, timeout, old_style, headers)
 

@@ -40,7 +40,16 @@ _log = logging.getLogger(__name__)
 
 
 class CoordinatorView(Protocol):
-    """What a cluster needs of `Coordinator`."""
+    """What a `SharedCluster` needs of `Coordinator`.
+
+    Attributes:
+        problem: Why NATS cannot be used, and what to do; "" if it can be used.
+        is_starting: Whether the other recorders are still unknown.
+        alerts: The bucket of the notification logs.
+        recordings: The recordings in NATS.
+        active: The clusters whose `reconcile` is called regularly. A cluster adds itself to be watched.
+        tasks: Runs the background tasks of the clusters.
+    """
 
     problem: str
     is_starting: bool

@@ -145,7 +145,7 @@ class PeerTimings:
         self.consecutive_errors = self.consecutive_refusals = 0
 
     def to_record(self, address: str) -> PeerRecord:
-        """Return the statistics per type of RPC and in total."""
+        """Return the statistics per type of RPC and in total, labelled with the peer's Raft `address` (`host:port`)."""
         return PeerRecord(
             address,
             self.append_entries.to_record(),
@@ -188,7 +188,7 @@ class RoundTrips:
         self._pending[request.request_id] = (now, peer, timings)
 
     def reply_received(self, reply: Reply, now: float) -> None:
-        """Record the round trip. Late and duplicate replies are ignored."""
+        """Record the round trip that ends at `now`, in simulated seconds. Late and duplicate replies are ignored."""
         pending = self._pending.pop(reply.request_id, None)
         if pending is not None:
             sent_s, peer, timings = pending
@@ -204,7 +204,10 @@ class RoundTrips:
             self._peers[request.receiver].consecutive_refusals += 1
 
     def expire(self, now: float) -> None:
-        """Record requests that have timed out as errors. Call this regularly, and before `to_record`."""
+        """Count the requests without a reply for `RPC_TIMEOUT_S` as errors.
+
+        Call this regularly, and before `to_record`. `now` is the current time, in simulated seconds.
+        """
         since = now - RPC_TIMEOUT_S
         expired = []
         for request_id, (sent_s, peer, timings) in self._pending.items():

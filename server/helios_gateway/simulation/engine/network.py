@@ -134,7 +134,12 @@ class Network:
         self._update_has_faults()
 
     def set_loss(self, node: str, loss: float) -> None:
-        """Set the share of messages from and to `node` that are dropped. 0 ends the fault."""
+        """Drop a share of the messages from and to a node.
+
+        Args:
+            node: The node's name, or `ALL_NODES`.
+            loss: The share, 0 to 1. It replaces the previous share, and 0 ends the fault.
+        """
         self._loss.pop(node, None)
         if loss:
             self._loss[node] = loss

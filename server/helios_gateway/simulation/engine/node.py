@@ -293,7 +293,7 @@ class SimulatedNode:
                     self._add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
 
     def committed(self, entries: list[LogEntry]) -> None:
-        """Pass the entries on to the clients that wait for them."""
+        """Pass the entries that this node has committed as leader to `on_committed`. `Raft` calls this."""
         self._on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:

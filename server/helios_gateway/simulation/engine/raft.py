@@ -113,7 +113,13 @@ class LeaderState:
         return matches[len(matches) - configuration.quorum]
 
     def count_active(self, configuration: Configuration, leader: str, since_s: float) -> int:
-        """Return how many voters have replied since `since_s`, including the leader."""
+        """Return how many voters have replied recently.
+
+        Args:
+            configuration: The voters.
+            leader: The leader's own name. If it is a voter, it always counts.
+            since_s: The earliest reply that counts, in simulated seconds.
+        """
         return sum(voter == leader or self.progress[voter].last_contact_s >= since_s for voter in configuration.voters)
 
 
@@ -167,7 +173,10 @@ class Raft:
     # Called by the node
 
     def tick(self, now: float) -> None:
-        """Handle the `deadline`: a leader sends heartbeats, any other voter starts an election."""
+        """Handle the `deadline`: a leader sends heartbeats, any other voter starts an election.
+
+        Call this when `now`, in simulated seconds, has reached `deadline`. The method does not check that.
+        """
         if self.leader_state is not None:
             self._send_heartbeats(self.leader_state, now)
         elif self._can_campaign():
@@ -238,12 +247,19 @@ class Raft:
         return False
 
     def reset_progress(self, peer: str, now: float) -> None:
-        """Forget which entries a peer has, because it has lost its disk."""
+        """Forget which entries a peer has, because it has lost its disk.
+
+        Only a leader does anything. `now` is the current time, in simulated seconds.
+        """
         if self.leader_state is not None and peer in self.leader_state.progress:
             self.leader_state.progress[peer] = FollowerProgress(peer, self.storage.log.last_index + 1, now)
 
     def transfer_leadership(self, target: str, now: float) -> None:
-        """Transfer leadership to the voter `target`. The leader gives up after an election timeout."""
+        """Transfer leadership to the voter `target`. The leader gives up after an election timeout.
+
+        Nothing happens unless this server is the leader and replicates to `target`. `now` is the current time, in
+        simulated seconds.
+        """
         if self.leader_state is not None and target in self.leader_state.progress:
             self.leader_state.transfer_target = target
             self.leader_state.transfer_deadline_s = now + self._settings.election_max_s

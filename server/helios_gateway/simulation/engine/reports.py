@@ -25,7 +25,7 @@ class MetricView(Struct, frozen=True):
 
 
 class StateChanged(Struct, frozen=True):
-    """The node changed its role: "Follower", "Candidate" or "Leader"."""
+    """The node changed its role at `at_s`, in simulated seconds: "Follower", "Candidate" or "Leader"."""
 
     at_s: float
     node: str
@@ -35,7 +35,15 @@ class StateChanged(Struct, frozen=True):
 
 
 class PeerChanged(Struct, frozen=True):
-    """The node's configuration changed: `event_type` is "added" or "removed"."""
+    """A peer was added to a node's configuration, or removed from it.
+
+    Attributes:
+        at_s: When it happened, in simulated seconds.
+        node: The name of the reporting node.
+        event_type: "added" or "removed".
+        peer_id: The peer's name, such as "node2".
+        peer_address: The peer's address, such as localhost:8002.
+    """
 
     at_s: float
     node: str
@@ -45,7 +53,16 @@ class PeerChanged(Struct, frozen=True):
 
 
 class SnapshotTaken(Struct, frozen=True):
-    """The node has written a snapshot of its own state."""
+    """The node has written a snapshot of its own state.
+
+    Attributes:
+        at_s: When it happened, in simulated seconds.
+        node: The name of the reporting node.
+        index: The index of the last entry that the snapshot includes.
+        term: The term of that entry.
+        size_bytes: The size of the snapshot.
+        duration_ms: How long the write took.
+    """
 
     at_s: float
     node: str
@@ -64,7 +81,7 @@ class MetricsChanged(Struct, frozen=True):
 
 
 class Stopped(Struct, frozen=True):
-    """The node's process stopped: `reason` is "stop", "crash" or "removed"."""
+    """The node's process stopped at `at_s`, in simulated seconds. `reason` is "stop", "crash" or "removed"."""
 
     at_s: float
     node: str
@@ -72,7 +89,7 @@ class Stopped(Struct, frozen=True):
 
 
 class Started(Struct, frozen=True):
-    """The node's process started."""
+    """The node's process started at `at_s`, in simulated seconds."""
 
     at_s: float
     node: str
@@ -159,7 +176,14 @@ class SessionRecord(Struct, frozen=True):
 
 
 class SimulatedUptimeEvent(Struct, frozen=True):
-    """An event in the life of the process: `type` is start, stop, restart, crash, election (won) or demote."""
+    """An event in the life of a node's process.
+
+    Attributes:
+        at_s: When it happened, in simulated seconds.
+        type: "start", "stop", "restart", "crash", "election" (won) or "demote".
+        term: The node's term at that time.
+        reason: A few words, such as "after crash" or "won election"; "" for the first start.
+    """
 
     at_s: float
     type: str

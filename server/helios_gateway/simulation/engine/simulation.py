@@ -227,6 +227,8 @@ class Chaos:
 
     A node joins for a while, a leader crashes, and leadership is transferred. After the start, they happen within 30,
     100 and 150 seconds, so that a monitor of any one node sees a change of its role within three minutes.
+
+    The constructor schedules the first faults on the cluster's event queue, so there is nothing to call.
     """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
