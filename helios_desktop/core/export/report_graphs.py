@@ -194,6 +194,10 @@ class Curve:
         np.minimum.at(self.low, columns, values)
         np.maximum.at(self.high, columns, values)
 
+    def end_line(self) -> None:
+        """Begin a new line with the next sample."""
+        self._last_s = -math.inf
+
     def extremes(self) -> Samples:
         """Return the minimum and the maximum of each column, at the time of its middle."""
         at = np.array(self.columns)
@@ -201,7 +205,12 @@ class Curve:
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[at].ravel(), np.empty(0))
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False) -> str:
-        """Return the SVG path. `y_of` returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+        """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
+
+        Args:
+            y_of: Returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`.
+            is_stepped: Connect the columns with steps instead of slopes.
+        """
         points: list[str] = []
         for column in self.columns:
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
@@ -229,8 +238,15 @@ class Curves:
         self._curves: dict[SeriesKey, Curve] = {}
         self._known: set[SeriesKey] = set()
 
-    def add(self, store: SeriesSource) -> None:
-        """Add the samples that the chosen graphs need from `store`. Call it once per block of samples, oldest first."""
+    def add(self, store: SeriesSource, *, is_new_run: bool = False) -> None:
+        """Add the samples that the chosen graphs need. Call it once per block of samples, oldest first.
+
+        Args:
+            store: The samples of the block.
+            is_new_run: The monitor was started again before this block, so no line leads to it.
+        """
+        for curve in self._curves.values() if is_new_run else ():
+            curve.end_line()
         keys, wanted = set(store.keys()), set[SeriesKey]()
         if keys != self._known:
             self._known = keys

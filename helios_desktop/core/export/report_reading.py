@@ -53,11 +53,11 @@ class RecordedRange:
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
         """Read the samples of this range from the file, and add them to each of `curves`. `job` can cancel the call."""
-        blocks = [block for run in recorded_runs(self.reader, *self.span) for block in run.blocks]
-        for done, block in enumerate(blocks, 1):
+        blocks = [numbered for run in recorded_runs(self.reader, *self.span) for numbered in enumerate(run.blocks)]
+        for done, (place_in_run, block) in enumerate(blocks, 1):
             series, _is_reduced = series_of(reversed(block()))
             for graph in curves:
-                graph.add(series)
+                graph.add(series, is_new_run=place_in_run == 0)
             job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * done / len(blocks))
 
 

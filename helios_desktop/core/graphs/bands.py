@@ -52,10 +52,15 @@ def bands(periods: Sequence[Period], since_ns: int, until_ns: int) -> list[Band]
         since_ns: The start of the range, in nanoseconds since the epoch.
         until_ns: The end of the range, which is excluded.
     """
-    between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
-    found = [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
+    found = bands_between(periods)
     found += (band for period in periods for band in _bands_of(period))
     return [band for band in found if band.until_ns >= max(since_ns, band.since_ns) and band.since_ns < until_ns]
+
+
+def bands_between(periods: Sequence[Period]) -> list[Band]:
+    """Return the times between successive periods in which the cluster was not monitored, oldest first."""
+    between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
+    return [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
 
 
 def _bands_of(period: Period) -> Iterator[Band]:

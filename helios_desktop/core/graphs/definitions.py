@@ -72,14 +72,14 @@ class GraphLine(NamedTuple):
         key: The series that is drawn.
         is_member: Whether the line belongs to one member, and so has that member's name and colour.
         is_faint: Whether it is a secondary line, such as p50 beside p99.
-        sender: The node whose RPCs to all peers the line sums up, or "the leader"; "" for other lines.
+        sender: The node whose RPCs to all peers the line sums up, or "the leader"; None for other lines.
     """
 
     name: str
     key: SeriesKey
     is_member: bool = True
     is_faint: bool = False
-    sender: str = ""
+    sender: str | None = None
 
     @property
     def member(self) -> str:

@@ -12,6 +12,7 @@ from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.history.trends import SUMMED_UP_S, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import (
@@ -269,7 +270,10 @@ class GraphRow:
         return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
 
     def sent_samples(self, shown: ShownLine) -> Samples:
-        """Return the visible samples of a line, without those that only hold its value until the next message."""
+        """Return the visible samples of `shown`, one of `all_lines`, that come from a message.
+
+        Samples that were added only to repeat the last value until the next message are left out.
+        """
         times_s, values, breaks_s = shown.visible
         is_sent = ~np.isin(times_s, _samples_of(self.data, GraphLine("", shown.line.key.held)).times_s)
         return Samples(times_s[is_sent], values[is_sent], breaks_s)
@@ -491,7 +495,7 @@ def _samples_of(data: VisibleData, line: GraphLine) -> Sampled:
         if (series := period.series.get(line.key)) is not None:
             series = growth(series) if line.key.kind == "counter" else series
             parts.append(series if len(data.periods) == 1 else part_of(series, since_s, until_s))
-    return joined(parts)
+    return joined(parts, [band.since_ns / NS for band in bands_between(data.periods)])
 
 
 def _time_before(samples: Sampled, at_s: float) -> float:

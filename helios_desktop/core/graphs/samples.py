@@ -36,7 +36,13 @@ class Samples(NamedTuple):
 
 
 class Polyline(NamedTuple):
-    """Points to draw. If `joins[i]` is false, no line goes from point i to point i + 1."""
+    """The points of a line that can have gaps, as three arrays of equal length.
+
+    Attributes:
+        x: The horizontal coordinates. `polyline` returns seconds since the epoch, not pixels.
+        y: The value at each `x`.
+        joins: `joins[i]` is whether a segment connects point i to point i + 1.
+    """
 
     x: Array
     y: Array
@@ -130,7 +136,10 @@ def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
 
 
 def band_edges(lower: Polyline, upper: Polyline) -> tuple[Polyline, Polyline]:
-    """Return the edges of the area between two lines that are not empty. Both have the same `x` and the same gaps."""
+    """Return the lower and the upper edge of the area between two lines. Neither line can be empty.
+
+    The edges have points only at the `x` values that both lines share, and a gap wherever either line has a gap.
+    """
     x = np.intersect1d(lower.x, upper.x)
     joins, edges = np.arange(len(x)) < len(x) - 1, []
     for line, extreme in ((lower, np.minimum), (upper, np.maximum)):
@@ -178,7 +187,13 @@ def growth(counter: Sampled) -> Samples:
 
 
 def value_at(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, float] | None:
-    """Return time and value of the sample nearest to `at_s`; None if there is none within `reach_s`."""
+    """Return (time, value) of the sample nearest to a time; None if no sample is within reach.
+
+    Args:
+        samples: The series.
+        at_s: The time in seconds since the epoch, like the returned time.
+        reach_s: How far before or after `at_s` the sample can be.
+    """
     times = samples.times_s
     if not len(times):
         return None
@@ -220,8 +235,15 @@ def sample_on_line(samples: Sampled, at_s: float, reach_s: float, column_s: floa
     return value_at(samples, at_s, np.inf if is_joined else max(reach_s, column_s))
 
 
-def joined(parts: Sequence[Sampled]) -> Sampled:
-    """Return successive parts as one. The line has a gap between them if they are more than `FRESH_S` apart."""
+def joined(parts: Sequence[Sampled], gaps_s: Sequence[float] = ()) -> Sampled:
+    """Concatenate parts of one series, which must be oldest first and must not overlap.
+
+    The result keeps the gaps of the parts, and has a gap between parts that are more than `FRESH_S` seconds apart.
+
+    Args:
+        parts: The parts, oldest first.
+        gaps_s: Times in epoch seconds at which the data ended, however soon it continued.
+    """
     parts = [part for part in parts if len(part.times_s)]
     if len(parts) == 1:
         return parts[0]
@@ -233,7 +255,9 @@ def joined(parts: Sequence[Sampled]) -> Sampled:
     ]
     times = np.concatenate([part.times_s for part in parts])
     times.flags.writeable = False
-    return Samples(times, np.concatenate([part.values for part in parts]), np.sort(np.concatenate(breaks)))
+    resumed = np.searchsorted(times, gaps_s, side="right")
+    breaks.append(times[resumed[(resumed > 0) & (resumed < len(times))]])
+    return Samples(times, np.concatenate([part.values for part in parts]), np.unique(np.concatenate(breaks)))
 
 
 def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:

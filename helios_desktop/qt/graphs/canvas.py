@@ -162,7 +162,8 @@ class GraphCanvas(QWidget):
         if self.focus is None or self.focus.range_ns is None:
             self.range.reset()
         else:
-            self.range.select(*(at_ns / NS for at_ns in self.focus.range_ns))
+            (since_ns, until_ns), replay = self.focus.range_ns, self.view.replay
+            self.range.select(max(since_ns, 0 if replay is None else replay.first_ns) / NS, until_ns / NS)
 
     # Layout
 
@@ -267,7 +268,7 @@ class GraphCanvas(QWidget):
             self._update(view.source)
 
     def redraw(self) -> None:
-        """Draw before the next paint, and only once: a click can change source, range and size, each several times."""
+        """Schedule a redraw before the next paint, without the rate limit of `refresh`. Several calls draw once."""
         self._is_stale = True
         QCoreApplication.postEvent(self, QEvent(QEvent.Type.LayoutRequest))  # Qt delivers it before it paints
 
@@ -476,8 +477,6 @@ class GraphCanvas(QWidget):
         if self.focus is not None:
             paint_numbers(painter, self._style, self.scale, area, self.focus.marks_ns)
         self._paint_lanes(painter)
-        for graph in self.drawn:
-            graph.paint(painter)
         zone = axis_title(self.scale, self.view.times, self.view.present_ns)
         draw_text(painter, 0, self.axis_area.center().y(), zone, theme.text_tertiary, self._measures.axis)
         for flag in self.flags:

@@ -1,5 +1,6 @@
 """The lists *Custom metrics* and *More graphs*: the values of further graphs, which a click adds or removes."""
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -141,6 +142,17 @@ def _series_keys(panel: GraphsPanel) -> set[SeriesKey]:
     return {key for period in panel.data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
 
 
+def _item_of(row: ListedGraph) -> QTreeWidgetItem:
+    item = QTreeWidgetItem([" ".join(row.title.split())])
+    item.setTextAlignment(_VALUE, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
+    if not row.key:
+        font = QFont()
+        font.setWeight(SEMIBOLD)
+        item.setFont(_NAME, font)
+        item.setDisabled(row.title != _METRICS_OFF)  # the arrow keys skip it
+    return item
+
+
 class GraphList(QTreeWidget):
     """Lists the custom metrics and further graphs of `panel`, each with a sparkline and its value.
 
@@ -175,23 +187,23 @@ class GraphList(QTreeWidget):
     def _refresh(self) -> None:
         if not self.isVisible():
             return
-        listed = listed_graphs(self._panel)
-        for gone in self.rows.keys() - listed:
-            self.takeTopLevelItem(self.indexOfTopLevelItem(self.rows.pop(gone)))
-        self.rows = {row: self.rows.get(row) or self._insert(place, row) for place, row in enumerate(listed)}
+        if (listed := listed_graphs(self._panel)) != list(self.rows):
+            self._show_rows(listed)
         self._show_values()
 
-    def _insert(self, place: int, row: ListedGraph) -> QTreeWidgetItem:
-        item = QTreeWidgetItem([" ".join(row.title.split())])
-        self.insertTopLevelItem(place, item)
-        item.setTextAlignment(_VALUE, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
-        if not row.key:
-            font = QFont()
-            font.setWeight(SEMIBOLD)
-            item.setFont(_NAME, font)
-            item.setFirstColumnSpanned(True)
-            item.setDisabled(row.title != _METRICS_OFF)  # the arrow keys skip it
-        return item
+    def _show_rows(self, listed: Sequence[ListedGraph]) -> None:
+        """Replace the rows, and keep the current one and the scroll position."""
+        current = next((row for row, item in self.rows.items() if item is self.currentItem()), None)
+        position = self.verticalScrollBar().value()
+        # This comes first: a scroll bar that comes or goes resizes the list, which calls `_refresh` again.
+        self.rows = {row: _item_of(row) for row in listed}
+        self.clear()
+        self.addTopLevelItems(list(self.rows.values()))
+        for row, item in self.rows.items():
+            item.setFirstColumnSpanned(not row.key)
+        if current in self.rows:
+            self.setCurrentItem(self.rows[current])
+        self.verticalScrollBar().setValue(position)
 
     def _show_values(self) -> None:
         """Fill only the rows in view, because there can be over a hundred."""

@@ -257,7 +257,12 @@ class Lanes:
         return f"{node}: {_role_text(interval)}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
-        """Return when the role of `node` at `at_ns` began, or without a node the leadership; None if unknown."""
+        """Return when the lane's interval at a time began, in epoch nanoseconds; None if the lane is empty there.
+
+        Args:
+            node: The ID of the node whose role is looked up; None for the *Leader* lane.
+            at_ns: A time in the interval, in epoch nanoseconds.
+        """
         found = self._lead_at(at_ns) if node is None else self._role_at(node, at_ns)
         return None if found is None else found.since_ns
 
@@ -333,7 +338,7 @@ def _role_text(part: Part) -> str:
 
 
 def _range_text(span: LeadershipInterval | Part, times: TimeStyle, *, has_duration: bool = True) -> str:
-    since, until = (date_time_text(at_ns, times, digits=9, with_zone=True) for at_ns in (span.since_ns, span.until_ns))
+    since, until = (date_time_text(at_ns, times, digits=1, with_zone=True) for at_ns in (span.since_ns, span.until_ns))
     return f"{since} to {until}" + (f", {duration_text(span.until_ns - span.since_ns)}" if has_duration else "")
 
 

@@ -97,7 +97,7 @@ class LegendTable(QTableWidget):
         fitting = place.height() // row_px - len(titles)
         self.setAccessibleName(f"Values of {placed.graph.definition.title}")
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
-        sender = rows[0].line.sender and f"from {placed.style.names.of(rows[0].line.sender)}"
+        sender = f"from {placed.style.names.of(rows[0].line.sender)}" if rows[0].line.sender else ""
         self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
         if header.styleSheet() != (sheet := header_sheet(px - 1)):
@@ -154,7 +154,11 @@ class LegendTable(QTableWidget):
             font = QFont(ui_font(px, _BOLD if is_highest and column == _PEAK else QFont.Weight.Normal))
             font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
             item.setFont(font)
-            tip = text if column else row.line.name + (row.line.sender and f", from {row.line.sender} to all its peers")
+            tip = (
+                text
+                if column
+                else row.line.name + (f", from {row.line.sender} to all its peers" if row.line.sender else "")
+            )
             item.setToolTip(plain_tip(f"{tip}\nClick to open the message" if is_link else tip))
             if not column:
                 item.setData(Qt.ItemDataRole.AccessibleTextRole, row.line.name)

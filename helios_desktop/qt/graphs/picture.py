@@ -22,8 +22,7 @@ def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: s
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
     size = QSize(round(shown.area.right()), round(shown.area.height()) + title.height() + GAP_PX + AXIS_PX)
     (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
-    legend = PlacedGraph(shown.graph, area, style)
-    stack.draw([legend], data.scale, style, data.now_ns)
+    stack.draw([PlacedGraph(shown.graph, area, style)], data.scale, style, data.now_ns)
     picture = QImage(
         (size + QSize(style.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
     )
@@ -31,7 +30,6 @@ def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: s
     picture.fill(style.theme.background)
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
-        legend.paint(painter)
         title.render(painter, QPoint(), QRegion(), QWidget.RenderFlag.DrawChildren)
         draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, style.theme.text_secondary, style.measures.body)
         if not table.isHidden():

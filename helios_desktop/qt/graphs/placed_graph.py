@@ -105,12 +105,6 @@ class PlacedGraph:
         colour.setAlphaF(0.5 if line.is_faint else 1)
         return colour, _PEN_STYLES[member.stroke]
 
-    def paint(self, painter: QPainter) -> None:
-        """Draw the reason why the graph is empty, if it is. `Plot` draws the lines."""
-        area, style = self.area, self.style
-        y, text = area.top() + area.height() / 4, style.names.shorten(self.graph.placeholder)
-        draw_text(painter, area.left(), y, text, style.theme.text_tertiary, style.measures.body, max_width=area.width())
-
     def ticks(self) -> list[tuple[float, str]]:
         """Return (position, label) per tick of the value axis, from 0 at the bottom to 1 at the top.
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 import pyqtgraph as pg
 from PySide6.QtCore import QRectF, Qt
-from PySide6.QtGui import QBrush, QColor
+from PySide6.QtGui import QBrush, QColor, QFontMetrics
 from PySide6.QtWidgets import QGraphicsWidget
 
 from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, merged_spans, split_at
@@ -46,11 +46,11 @@ class Plot:
 
     @property
     def area(self) -> QRectF:
-        """The part of the scene from the lowest to the highest value. The box has a margin above and below it."""
+        """The rectangle of the plot in scene coordinates, without the margins above and below its value range."""
         return QRectF(self.box.mapRectToScene(self.box.rect())).adjusted(0, _MARGIN_PX, 0, -_MARGIN_PX)
 
     def draw(self, placed: PlacedGraph) -> None:
-        """Show this graph."""
+        """Replace the plot's axis range, grid, markers, shaded areas and lines with those of `placed`."""
         self._placed, graph, style, area = placed, placed.graph, placed.style, placed.area
         axis, scale = graph.axis, graph.data.scale
         self._used.clear()
@@ -73,6 +73,8 @@ class Plot:
         self._draw_regions()
         self._draw_band()
         self._draw_lines()
+        if graph.placeholder:
+            self._draw_placeholder(scale.since_ns / NS, top - (top - low) / 4)
         for kind, items in self._items.items():
             for number, item in enumerate(items):
                 item.setVisible(number < self._used[kind])
@@ -112,6 +114,16 @@ class Plot:
             self._region(since_s, until_s, theme.no_leader_certain)
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
+
+    def _draw_placeholder(self, x: float, y: float) -> None:
+        """Say why the graph is empty, in front of the bands."""
+        style, width = self._placed.style, round(self._placed.area.width())
+        font, text = ui_font(style.measures.body), style.names.shorten(self._placed.graph.placeholder)
+        label = self._item("text", 5, lambda: pg.TextItem(anchor=(0, 0.5)))
+        label.setFont(font)
+        label.setColor(style.theme.text_secondary)
+        label.setPlainText(QFontMetrics(font).elidedText(text, Qt.TextElideMode.ElideRight, width))
+        label.setPos(x, y)
 
     def _draw_band(self) -> None:
         bounds = {line.line.key.stat: line.points for line in self._placed.graph.lines if line.line.key.is_bound}

@@ -34,7 +34,16 @@ class GraphMenu(QComboBox):
 
 
 class GraphTitle(QWidget):
-    """The title of one graph. `turn_on` is shown while its subscription is turned off."""
+    """The line above a graph, with its name, value and caption. It starts hidden; fill it with `show_graph`.
+
+    Args:
+        view: Supplies the short names and the time format, and turns subscriptions on.
+        parent: The canvas.
+        *menus: Drop-down lists to place after the name.
+
+    Attributes:
+        turn_on: The *Turn on* button, shown while the graph's subscription is off, except in a replay.
+    """
 
     def __init__(self, view: ViewContext, parent: QWidget, *menus: GraphMenu) -> None:
         super().__init__(parent)
@@ -50,7 +59,7 @@ class GraphTitle(QWidget):
         self.hide()
 
     def show_graph(self, graph: GraphRow) -> None:
-        """Describe the graph as it is now."""
+        """Show the name, the current `reading` and the caption of `graph`. Call it whenever the reading changes."""
         definition, reading = graph.definition, graph.reading
         is_latency = definition.key == LATENCY  # its menus and its table say more
         has_reading = reading.is_old or not is_latency
@@ -70,8 +79,12 @@ class GraphTitle(QWidget):
     def _remarks(self, graph: GraphRow) -> Iterator[str]:
         definition = graph.definition
         if definition.topic is not None and graph.off:
-            since = time_text(graph.off[-1].since_ns, clock_style(self._view.times))
-            yield f"You turned off {SUBSCRIPTIONS[definition.topic].name} at {since}."
+            name, gap, style = SUBSCRIPTIONS[definition.topic].name, graph.off[-1], clock_style(self._view.times)
+            since = time_text(gap.since_ns, style)
+            if gap.until_ns is None:
+                yield f"You turned off {name} at {since}."
+            else:
+                yield f"{name} was turned off from {since} to {time_text(gap.until_ns, style)}."
         if graph.lines:
             yield definition.caption
             yield "log scale" if graph.axis.is_log else ""

@@ -36,13 +36,13 @@ class RowDelegate(QStyledItemDelegate):
     """Paints the lines of a `TimelineModel`.
 
     Attributes:
-        pointed: The key of the line whose time is under the pointer on a graph; "" for none.
+        pointed: The key of the line whose time is under the pointer on a graph, or None.
     """
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
         self._view, self._model = view, model
-        self.pointed = ""
+        self.pointed: str | None = None
 
     def sizeHint(self, option: QStyleOptionViewItem, _index: Index) -> QSize:
         """Return the height of a line."""

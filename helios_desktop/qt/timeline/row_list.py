@@ -97,7 +97,7 @@ class RowList(QListView):
 
     def point(self, at_ns: int | None) -> None:
         """Highlight the visible row nearest to a time. None, or a time outside the visible rows, highlights no row."""
-        keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, ""
+        keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, None
         if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
             nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
         if nearest != self.delegate.pointed:

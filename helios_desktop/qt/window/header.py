@@ -20,6 +20,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import StateColours
@@ -246,6 +247,8 @@ class Header(QFrame):
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.description is None else "")
         self.pause.setAccessibleName("Pause the view" if self._follows_present else "")
+        tip = f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})"
+        self.pause.setToolTip(tip if self._follows_present else "")
         if view.description is not None and view.is_past_incident:
             self._show_past_incident(view.description, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
         elif view.is_replay:

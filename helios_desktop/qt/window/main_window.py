@@ -375,7 +375,6 @@ class MainWindow(QMainWindow):
         navigator.moved.connect(self._moved)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
-        self.commands.explain(header.pause, "view.hold")
         self.commands.explain(header.search, "palette.open")
         header.search.clicked.connect(self.command_controller.palette.open)
         header.reconnect_requested.connect(self._connection_actions.reconnect)

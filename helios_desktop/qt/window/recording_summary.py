@@ -61,7 +61,7 @@ def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak
     text, lasted, cause = _worst(incidents)
     text = text or (peak.text if peak.is_spike else totals or "No incident was recorded")
     rest = [f"{fact}." for fact in (cause, totals, peak.text) if fact and fact != text]
-    return Headline(text, f"{lasted}in {age_text(length_ns)}", " ".join([*rest, _HINT]))
+    return Headline(text, f"{lasted}in a recording of {age_text(length_ns)}", " ".join([*rest, _HINT]))
 
 
 def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:

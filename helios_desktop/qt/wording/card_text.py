@@ -202,13 +202,15 @@ def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: b
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
-    if reported is None or node.uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
+    # `node.uptime_ns` can still be from the report before, and would not fit `reported.at_ns`.
+    uptime_ns = None if reported is None or node.uptime_ns is None else reported.value.current_ns
+    if reported is None or uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
         return CardValue("Uptime", UNKNOWN)
     # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
     is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
     is_old = is_old or (not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS)
     elapsed_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
-    return CardValue("Uptime", rough_age_text(node.uptime_ns + elapsed_ns), is_old)
+    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns), is_old)
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:

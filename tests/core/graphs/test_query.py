@@ -10,7 +10,7 @@ from unittest import mock
 
 import numpy as np
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
@@ -35,21 +35,21 @@ from helios_desktop.core.model.observation import ConnectionChange, Phase, conne
 from helios_desktop.core.recordings import state_at
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.net.credentials import Credentials
+from tests.support.examples import examples
 from tests.support.journals import ABOUT, NS, OBSERVER, START_NS, status
 
 RATE: Final = SeriesKey("commit_rate", "", "value")
 PERIOD_S: Final = 5
-RUN_EVERY_S: Final = 400
 STATUSES_PER_CHECKPOINT: Final = 4
 
 
-def record(path: Path, runs: Sequence[Sequence[int]]) -> dict[int, float]:
+def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dict[int, float]:
     """Record runs with these commits per second, one per status. Return them by their second."""
     rates: dict[int, float] = {}
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
         for number, run in enumerate(runs):
-            begin_s, commit = number * RUN_EVERY_S, 10
+            begin_s, commit = number * every_s, 10
             begin_ns = START_NS + begin_s * NS
             stored: Versions = {}
             known = blank_projection(begin_ns, writer.last_event + 1)
@@ -86,8 +86,7 @@ async def shown(path: Path, scale: TimeScale, at_ns: int, *, is_replay: bool) ->
     return graph_of(combined(recorded, memory, is_replay=is_replay), scale, now_ns)
 
 
-@pytest.mark.slow
-@settings(max_examples=40, deadline=None)
+@examples(15)
 @given(
     runs=st.lists(st.lists(st.integers(0, 900), min_size=1, max_size=60), min_size=1, max_size=3),
     since_s=st.integers(-20, 900),
@@ -129,13 +128,22 @@ def test_line_pointer_table_and_report_have_the_samples(
     assert min(pointed) <= min(rates), "of the rates in one pixel, the pointer has the worst"
 
 
-def test_pointer_finds_nothing_between_two_runs(tmp_path: Path) -> None:
-    record(tmp_path / "journal", [[1] * 9, [2] * 9])
-    scale = TimeScale(START_NS, START_NS + 500 * NS, 100)
-    graph = asyncio.run(shown(tmp_path / "journal", scale, scale.until_ns, is_replay=True))
-    graph.read(graph.sample_time(START_NS + 200 * NS))
-    assert graph.lines
+@pytest.mark.parametrize("closed_s", [8, 350])
+@pytest.mark.parametrize("is_replay", [False, True])
+def test_no_line_crosses_the_time_between_two_runs(tmp_path: Path, closed_s: int, is_replay: bool) -> None:
+    path, scale = tmp_path / "journal", TimeScale(START_NS, START_NS + 500 * NS, 1_000)
+    record(path, [[1] * 9, [2] * 9], every_s=50 + closed_s)
+    graph = asyncio.run(shown(path, scale, scale.until_ns, is_replay=is_replay))
+    _x, y, joins = graph.lines[0].points
+    assert (joins[:-1] == (np.diff(y) == 0)).all()
+    graph.read(graph.sample_time(START_NS + (55 + closed_s // 2) * NS))
     assert not graph.current
+    curves, job = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE]), Job(lambda _done: None, lambda: False)
+    with read_range(path, *curves.span, job) as recorded:
+        recorded.fill([curves], job)
+    ((_definition, ((_line, curve),)),) = curves.graphs(graph.data.state)
+    assert curve.path(float).count("M") == 2
+    assert curve.first[curve.columns].tolist() == [1] * 9 + [2] * 9
 
 
 def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -98,7 +98,7 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
     usual = in_view(window)
     for title in ("requests", "sessions", "Lag"):
         click(window, title)
-        assert title in in_view(window)
+        assert (in_view(window)[0], in_view(window)[-1]) == (usual[0], title)
         assert text(window, title).endswith("remove graph")
     assert window.panels.timeline.rows.height() >= 3 * 26
     for title in ("Lag", "sessions", "requests"):
@@ -126,6 +126,10 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     (menu,) = button.findChildren(QMenu)
     user.choose(menu, "sessions\t2")
     assert "sessions" in in_view(window)
+    user.click(button)
+    checked = [action.text() for action in button.findChildren(QMenu)[-1].actions() if action.isChecked()]
+    assert checked == ["sessions\t2"]
+    user.press(button.findChildren(QMenu)[-1], "Esc")
     panels.side.close_page()
     assert panels.graph_list.isVisible()
 
@@ -157,3 +161,25 @@ async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWin
     await until(lambda: bar.value() > bar.maximum() / 2)
     user.press(charts, "0")
     await until(lambda: bar.value() == 0)
+
+
+async def test_rows_stay_in_order_while_headings_change_at_any_height(window: MainWindow, live: FakeCluster) -> None:
+    listed, charts = window.panels.graph_list, window.panels.charts
+    listed.setCurrentIndex(row(window, "sessions"))
+
+    def titles() -> list[str]:
+        charts.redraw()
+        QApplication.sendPostedEvents()
+        return [listed.model().index(at, 0).data() for at in range(listed.topLevelItemCount())]
+
+    before = titles()
+    for count in range(2, len(before) + 1):  # the scroll bar comes and goes in the middle of a change
+        listed.setFixedHeight(count * listed.sizeHintForRow(0) + 4)
+        QApplication.sendPostedEvents()
+        position = listed.verticalScrollBar().value()
+        charts.range.select(live.now_s - 20, live.now_s - 2)
+        assert titles()[0].startswith("Custom metrics · Values at ")
+        assert listed.isFirstColumnSpanned(0, QModelIndex())
+        charts.range.follow(60)
+        assert titles() == before
+        assert (listed.currentIndex().data(), listed.verticalScrollBar().value()) == ("sessions", position)

@@ -117,7 +117,11 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     button = panel.labels.title_of(graph(panel)).turn_on
     assert button.isVisible()
     user.click(button)
-    assert Topic.LATENCY in live.monitor.topics
+    for node in ("node1", "node2", "node3"):
+        live.sent_subscribe(node, live.monitor.topics)
+    run(live, 10)
+    show(view, live.monitor)
+    assert "Latency was turned off from 22:13:40 to 22:15:10." in labels(panel)
 
 
 def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:

@@ -33,6 +33,8 @@ def test_uptime_counts_on_between_two_reports(live: FakeCluster) -> None:
     live.frame("node1", "uptime", {"current_uptime": "11s"})
     run(live, 8)
     assert values_of(live)["Uptime"].text == "19\xa0s"
+    live.frame("node1", "uptime", {"current_uptime": "19s"})
+    assert values_of(live)["Uptime"].text == "19\xa0s"
 
 
 def test_snapshot_has_an_age_only_if_it_is_known_when_it_was_taken(fake: FakeCluster) -> None:
