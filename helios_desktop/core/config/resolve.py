@@ -21,7 +21,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name, split_addresses
-from helios_desktop.core.sources.net.address import Address, AddressError, parse_jump_hosts, short_name
+from helios_desktop.core.sources.net.address import MAX_PORT, Address, AddressError, parse_jump_hosts, short_name
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
@@ -33,7 +33,6 @@ from helios_desktop.core.system.root import open_secret
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
 _HTTPS_PORT: Final = 443
-_MAX_PORT: Final = 65_535
 _MAX_SECRET_BYTES: Final = 64 * 1024
 
 _log = logging.getLogger(__name__)
@@ -130,8 +129,8 @@ async def resolve_cluster(
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
     _check_tls_options(source, addresses)
     jump_hosts = _jump_hosts(source, saved_cluster, addresses)
-    if not 0 <= source.metrics_port <= _MAX_PORT:
-        raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {_MAX_PORT}.")
+    if not 0 <= source.metrics_port <= MAX_PORT:
+        raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
     # Without a username, secrets in the environment are not for a source that has no tokens.
     secret_variables = environment if username or accepts_tokens(addresses) else {}
     find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, secrets)

@@ -137,7 +137,8 @@ class Secrets:
         """Where secrets are saved, as a sentence for the Connect dialog."""
         if self.is_persistent:
             return "Passwords and tokens are saved in the system's keyring."
-        return "No keyring found: passwords and tokens are kept for this session only."
+        cause = "No keyring found" if self._keyring is None else "The keyring refused to save"
+        return f"{cause}: passwords and tokens are kept for this session only."
 
     async def prepare(self) -> None:
         """Look for the keyring in a thread, if not done yet. Await this before reading `where` or `is_persistent`."""

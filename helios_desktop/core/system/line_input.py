@@ -17,7 +17,11 @@ if sys.platform == "win32":
 
     async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
         """Write the text, and return the next line. The loop cannot wait for a console, so this blocks it."""
-        return getpass.getpass(text, out)
+        if is_secret:
+            return getpass.getpass(text, out)
+        out.write(text)
+        out.flush()
+        return os.read(descriptor, _MAX_LINE_BYTES).decode(errors="replace").rstrip("\r\n")
 else:
     import termios
 

@@ -40,7 +40,7 @@ def parse_filter(text: str) -> EventFilter:
             `-` excludes a word or the named values. A time without a zone is in UTC. "" selects everything.
 
     Raises:
-        FilterTextError: A severity, a topic or a time is invalid.
+        FilterTextError: A severity, a topic or a time is invalid, or there are two regular expressions.
         PatternError: The regular expression is invalid.
     """
     words: list[str] = []
@@ -52,6 +52,8 @@ def parse_filter(text: str) -> EventFilter:
         if _NOT_EXCLUDABLE.fullmatch(token[0]):
             raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
         if token["pattern"] is not None:
+            if pattern:
+                raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
             pattern = token["pattern"].replace(r"\/", "/")
         elif token["hidden"] is not None:
             hidden.append("-".join(token["hidden"].split()))  # joined words must follow each other

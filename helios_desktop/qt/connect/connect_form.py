@@ -31,7 +31,6 @@ from helios_desktop.qt.widgets.fields import ColourButton, Segments
 from helios_desktop.qt.widgets.labels import show_tip
 
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
-_MAX_PORT: Final = 65_535
 _LABEL_ROWS: Final = ("environment", "label")
 _FILE_FILTERS: Final = ("PEM files (*.pem *.crt *.cer *.key)", "All files (*)")
 _CERTIFICATES: Final = {
@@ -94,7 +93,7 @@ class ConnectForm(QWidget):
 
     def read(self, base: SavedCluster) -> SavedCluster:
         """Return a copy of `base` with the entered values. What the form has no field for, such as the ID, is kept."""
-        tls, port = self._tls(), int(self._text("metrics_port") or 0)
+        tls = self._tls()
         return replace(
             base,
             name=self.name.text().strip(),
@@ -107,7 +106,7 @@ class ConnectForm(QWidget):
             key_file=tls.key_file,
             tls_server_name=tls.server_name,
             insecure_skip_tls_verify=tls.skips_verify,
-            metrics_port=port if port <= _MAX_PORT else 0,
+            metrics_port=int(self._text("metrics_port") or 0),
             jump_host=self._text("jump_host"),
             allows_plain_text="plain_text" in self._order and self.plain_text.isChecked(),
         )
@@ -136,7 +135,7 @@ class ConnectForm(QWidget):
         announce(self, message)
 
     def focus_row(self, name: str) -> None:
-        """Bring a row into view, and give the focus to its field."""
+        """Reveal and focus the field of `name`, a key of `rows`; the address field if that row is not in use."""
         if name == "plain_text":
             self._asks_plain_text = True
         elif name in self._more_rows():

@@ -13,11 +13,18 @@ from helios_desktop.core.config.cluster_config import (
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
-from helios_desktop.core.sources.net.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
+from helios_desktop.core.sources.net.address import (
+    MAX_PORT,
+    Address,
+    AddressError,
+    jump_hosts_text,
+    parse_jump_hosts,
+    short_name,
+)
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls, TrustError
 
-Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "token"]
+Field = Literal["address", "jump_host", "files", "server_name", "metrics_port", "plain_text", "token"]
 
 
 class TargetError(ValueError):
@@ -55,6 +62,8 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         jump_hosts = parse_jump_hosts(saved_cluster.jump_host)
     except AddressError as error:
         raise TargetError("jump_host", str(error)) from None
+    if saved_cluster.metrics_port > MAX_PORT:
+        raise TargetError("metrics_port", f"Invalid port: leave it out, or use one up to {MAX_PORT}.")
     for address in () if credentials.is_anonymous else addresses:
         if not (address.is_encrypted or address.is_loopback or saved_cluster.allows_plain_text):
             raise TargetError("plain_text", plain_text_warning(address.host))
@@ -127,7 +136,7 @@ def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator
             continue
         host = other.address.rpartition(":")[0].strip("[]")
         is_elsewhere = bool(host) and host != address.host and not replace(address, host=host).is_loopback
-        if node in address.host:
+        if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
             yield replace(address, host=address.host.replace(node, other.id))
         elif is_elsewhere:
             yield replace(address, host=host)

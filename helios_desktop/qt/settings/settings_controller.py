@@ -48,6 +48,7 @@ class SettingsController(QObject):
         self._notification_note = make_note(kind="problem")
         self._notification_note.setParent(window)  # until the dialog takes it; without a parent it would be a window
         self._notification_note.hide()
+        self._footers: dict[tuple[str, ...], QWidget] = {}
         self.dialog: SettingsDialog | None = None
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -72,15 +73,18 @@ class SettingsController(QObject):
 
     def show_settings(self) -> None:
         """Show the settings."""
-        if self.dialog is None:
-            # Imported here, so that the window starts faster.
-            from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
+        # Imported here, so that the window starts faster.
+        from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
 
-            footers: dict[tuple[str, ...], QWidget] = {
-                ("alerts", "kinds"): self._notification_note,
-                ("alerts", "command"): AlertTest(self._settings, self._tasks),
-            }
-            self.dialog = SettingsDialog(self._settings, self._window, self._names_for, footers)
+        # Each opening gets a new dialog, with the clusters that are saved by then. The footers move to it.
+        self._footers = self._footers or {
+            ("alerts", "kinds"): self._notification_note,
+            ("alerts", "command"): AlertTest(self._settings, self._tasks),
+        }
+        if self.dialog is None or self.dialog.isHidden():
+            if self.dialog is not None:
+                self.dialog.deleteLater()
+            self.dialog = SettingsDialog(self._settings, self._window, self._names_for, self._footers)
         self.opening.emit()
         bring_up(self.dialog)
 

@@ -315,7 +315,7 @@ class TlsAcceptor:
             )
 
 
-class PortError(Exception):
+class PortError(OSError):
     """The port cannot be opened. The text is a message for the user."""
 
 

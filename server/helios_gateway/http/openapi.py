@@ -105,8 +105,8 @@ def _without_null(schema: Schema) -> Schema:
 
 
 def _public_description(docstring: str) -> str:
-    """Remove references to the project's documentation, which clients of the API do not have."""
-    return " ".join(_INTERNAL_REFERENCE.sub("", docstring).split())
+    """Remove Python's field names and references to the project's documentation, which API clients do not have."""
+    return " ".join(_INTERNAL_REFERENCE.sub("", docstring.partition("Attributes:")[0]).split())
 
 
 class OkResponse(Struct, frozen=True):

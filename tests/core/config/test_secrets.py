@@ -74,6 +74,7 @@ async def test_secrets_stay_in_memory_if_the_keyring_fails() -> None:
     await secrets.delete("prod", "token")
     assert backend.saved == {}
     assert not secrets.is_persistent
+    assert secrets.where.startswith("The keyring refused to save")
     assert await secrets.get("prod", "password") == "p"
     backend.error = None
     await secrets.set("prod", "password", "q")

@@ -66,7 +66,7 @@ def test_text_reads_like_a_search() -> None:
     assert filter_text(EventFilter(hidden_types=PERIODIC_TYPES)).startswith("-type:custom_metrics,")
 
 
-@pytest.mark.parametrize("text", ["severity:loud", "topic:weather", "since:soon"])
+@pytest.mark.parametrize("text", ["severity:loud", "topic:weather", "since:soon", "/disk/ /full/"])
 def test_unknown_value_is_an_error_with_a_sentence(text: str) -> None:
     with pytest.raises(FilterTextError, match=r"\.$"):
         parse_filter(text)

@@ -1,9 +1,12 @@
 """What the product is for, end to end in the real window: launch, start the demo, connect, and export the timeline."""
 
 import csv
+import errno
 import json
+import socket
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -159,3 +162,10 @@ async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, 
     await until(lambda: window.panels.header.headline.text == "Disconnected")
     click(window.panels.header.reconnect)
     await until(lambda: len(guide.sockets) == 1)
+
+
+async def test_demo_without_a_port_says_why(host: WindowHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(socket.socket, "listen", Mock(side_effect=OSError(errno.EMFILE, "Too many open files")))
+    click(host.window.start_page.demo)
+    await until(host.window.panels.banner.isVisible)
+    assert host.window.panels.banner.text.startswith("The demo cluster cannot start: ")

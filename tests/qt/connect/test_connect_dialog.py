@@ -424,6 +424,8 @@ async def test_fields_of_another_choice_do_not_count(asked: Asked) -> None:
     form.jump_host.setText("-oProxyCommand=id")
     assert await asked.is_open_with("jump_host", "not a jump host")
     form.jump_host.setText("ada@bastion:2222")
+    form.metrics_port.setText("90900")
+    assert await asked.is_open_with("metrics_port", "up to 65535")
     form.metrics_port.setText("9090")
     form.skips_verify.setChecked(True)
     form.name.setText("k8s")

@@ -167,3 +167,12 @@ def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, fake: Fak
     fake.go_live()
     monitor.status = RecordingStatus(False, str(UnsupportedSqliteError()))
     assert UnsupportedSqliteError.ADVICE in banner_of(qtbot, fake).text
+
+
+def test_numeric_id_is_not_looked_for_in_the_address() -> None:
+    gateway = "http://10.0.1.17:8080"
+    state = ClusterState(
+        observers={gateway: ObserverState(gateway, report=MemberReport("1"))},
+        nodes={"1": NodeState("1"), "2": NodeState("2", address="10.0.1.18:7000")},
+    )
+    assert [str(item) for item in guess_gateways(parse_address(gateway), "1", state)] == ["http://10.0.1.18:8080"]

@@ -13,6 +13,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QAbstractButton,
     QApplication,
+    QComboBox,
     QDialog,
     QMenu,
     QStyle,
@@ -26,6 +27,7 @@ from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.connect.checks import pass_all
@@ -524,3 +526,16 @@ async def test_only_about_settings_and_quit_move_to_the_application_menu_of_maco
     roles = {window.commands.title(action): window.commands[action.id].menuRole().name for action in window.commands}
     moved = {title: role for title, role in roles.items() if role != "NoRole"}
     assert moved == {"About Helios Desktop": "AboutRole", "Settings…": "PreferencesRole", "Quit": "QuitRole"}
+
+
+async def test_settings_offer_a_cluster_that_was_saved_since_they_were_open(window: MainWindow, host: FakeHost) -> None:
+    host.settings.watch(host.saved_clusters.path)
+    choose_action(window.commands["settings.show"])
+    press(await opened(window, SettingsDialog), "Esc")
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    await until(lambda: len(window.start_page.saved_clusters) == 1)
+    choose_action(window.commands["settings.show"])
+    dialog = await opened(window, SettingsDialog)
+    (add,) = dialog.rows["alerts", "clusters"].findChildren(QComboBox)
+    assert add.findText("prod") > 0
+    assert dialog.findChildren(AlertTest)[0].isVisible()

@@ -149,17 +149,17 @@ class GatewayClient:
             raise CallError(Failure(Cause.INTERCEPTED, self._http.describe_page(status_text(response.status), body)))
 
     async def refresh(self, refresh_token: str) -> LoginAnswer:
-        """Request a token with a refresh token."""
+        """Exchange an earlier `LoginAnswer.refresh_token` for a new access token. Raises `CallError`."""
         self.redactor.remember(refresh_token)
         return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
 
-    async def read(self, call: RestCall, token: str, histogram: str = "") -> RestResponse:
+    async def read(self, call: RestCall, token: str, histogram: str | None = None) -> RestResponse:
         """Send a REST request, and return the response, even if it has an error status.
 
         Args:
             call: The resource to get.
             token: The bearer token; "" for none.
-            histogram: The name of a single metric to request from `RestCall.METRICS`; "" for the whole resource.
+            histogram: The name of a single metric to request from `RestCall.METRICS`; None for the whole resource.
 
         Raises:
             CallError: No response arrived, the response is too large, or the token has invalid characters.
@@ -243,7 +243,15 @@ class GatewayClient:
                 yield chunk
 
     async def open_socket(self, token: str, since: str = "") -> aiohttp.ClientWebSocketResponse:
-        """Open the WebSocket, resuming after `since` (a `ResumeCursor` as text) if it is not empty."""
+        """Open the gateway's WebSocket, which the caller must close.
+
+        Args:
+            token: The bearer token; "" for none.
+            since: The `ResumeCursor`, as text, after which to resume; "" not to resume.
+
+        Raises:
+            CallError: The connection or the upgrade failed, or the token has invalid characters.
+        """
         self._socket_token = token = self._checked_token(token)
         self.has_sent_upgrade = False
         return await self._http.open_socket(
@@ -332,7 +340,15 @@ class GatewayClient:
 
 @asynccontextmanager
 async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
-    """Sign in, and yield a function that downloads parts of the gateway's recording. Raises `CallError`."""
+    """Sign in to a gateway, to download parts of its recording within the `async with` block.
+
+    Yields:
+        `download(since_ns, until_ns, path)`, which writes a range of epoch nanoseconds to a file. It returns False if
+        nothing was recorded in that range. If the token is refused and there is a username, it signs in again.
+
+    Raises:
+        CallError: The login or a download failed.
+    """
     gateway, token = GatewayClient(endpoint), ""
 
     async def download(since_ns: int, until_ns: int, path: Path) -> bool:

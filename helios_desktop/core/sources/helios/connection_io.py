@@ -203,13 +203,13 @@ class StartRead:
         number: Identifies the request in `ReadEnded` and `CancelRead`.
         call: The resource to get.
         token: The bearer token; "" for none.
-        histogram: The name of a single metric to request; "" for the whole resource.
+        histogram: The name of a single metric to request; None for the whole resource.
     """
 
     number: int
     call: RestCall
     token: str = field(repr=False)
-    histogram: str = ""
+    histogram: str | None = None
 
     @property
     def source(self) -> str:

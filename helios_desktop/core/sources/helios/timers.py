@@ -55,13 +55,15 @@ _UNAVAILABLE: Final = frozenset({_FORBIDDEN, 404, 405})
 class SocketLiveness:
     """The timers of one WebSocket. The connection sets the public fields.
 
+    All times are nanoseconds on the clock of the `now_ns` arguments; only their differences matter.
+
     Attributes:
         epoch: The number of the socket.
         opened_ns: When the socket opened; None while it is being opened.
         has_message: Whether a message was received.
         is_unwanted: The socket is to be closed as soon as that is safe.
         is_closing: The socket has been asked to close.
-        ping_ns: When to send the next ping.
+        ping_ns: When to send the next ping; 0, which is overdue, until the first one is sent.
         resumed_ns: When the last suspension of this machine ended, None once the connection has proved to be alive.
     """
 
@@ -186,7 +188,7 @@ class PollScheduler:
             now_ns: The current time, from which the next requests are scheduled.
         """
         self._reads += 1
-        names = ("", *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else ("",)
+        names = (None, *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else (None,)
         self._turns[call] += 1
         self._current = StartRead(self._reads, call, token, names[self._turns[call] % len(names)])
         self._next_ns[call] = now_ns + int(POLL_INTERVALS_S[call] * NS / len(names))

@@ -24,7 +24,7 @@ _INVALID_SSH: Final = "This is not an SSH address: enter ssh://[user@]host[:port
 _INVALID_JUMP_HOST: Final = "This is not a jump host: enter [user@]host[:port], like admin@bastion."
 WILDCARD_HOSTS: Final = frozenset({"0.0.0.0", "::"})  # noqa: S104 - nothing listens here
 """A server can listen on these, but they name no machine."""
-_MAX_PORT: Final = 65535
+MAX_PORT: Final = 65535
 
 
 class AddressError(ValueError):
@@ -63,7 +63,7 @@ class Address:
 
     def __post_init__(self) -> None:
         if self.is_ssh:
-            is_valid = is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= _MAX_PORT
+            is_valid = is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= MAX_PORT
             if not is_valid or (self.path and not (self.path.startswith("/") and self.ssh_target[1])):
                 raise AddressError(_INVALID_SSH)
 
@@ -186,13 +186,21 @@ def is_ssh_host(host: str) -> bool:
 
 def _split_ssh_location(text: str) -> tuple[str, int]:
     match = _SSH_LOCATION.fullmatch(text)
-    if match is None or not is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= _MAX_PORT:
+    if match is None or not is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= MAX_PORT:
         raise AddressError(_INVALID_SSH)
     return match[1] or match[2], int(match[3] or 0)
 
 
 def ssh_address(text: str, source: str = HELIOS_SOURCE) -> Address:
-    """Parse `[user@]host[:port][/host:port]`, which is an SSH address without its scheme. Raises `AddressError`."""
+    """Parse an SSH address without its scheme.
+
+    Args:
+        text: `[user@]host[:port][/host:port]`: the machine to log in to, and optionally a server to reach from there.
+        source: The `Source.name` of the kind of server.
+
+    Raises:
+        AddressError: The text is invalid, or contains a password.
+    """
     user, _at, location = text.rpartition("@")
     if ":" in user:
         raise AddressError("An address must not contain a password: remove it. You are asked if SSH needs one.")

@@ -25,7 +25,7 @@ async def test_histogram_is_requested_by_its_escaped_name() -> None:
 def test_four_histograms_take_turns_although_they_are_not_found() -> None:
     scheduler = PollScheduler()
     scheduler.calls, scheduler.histograms = frozenset({RestCall.METRICS}), tuple("abcdef")
-    for turn, name in enumerate(["a", "b", "c", "d", "", "a"]):
+    for turn, name in enumerate(["a", "b", "c", "d", None, "a"]):
         due = scheduler.next_call(frozenset())
         assert due is not None
         read = scheduler.start(due.call, "token", due.at_ns)
