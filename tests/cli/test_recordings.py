@@ -35,6 +35,8 @@ from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.scripted_monitor import OutputStream
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def recorded(tmp_path: Path) -> tuple[Path, list[Event]]:

@@ -30,6 +30,8 @@ from helios_gateway.config.reading import read_config
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
 from tests.support.systems import CONFIG_HOME, DATA_HOME, STATE_HOME
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)
 def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
@@ -68,7 +70,6 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
 
 
 @pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
-@pytest.mark.slow
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}
@@ -100,7 +101,6 @@ def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: 
         assert recorded.summary.incidents
 
 
-@pytest.mark.slow
 def test_report_is_judged_again_on_request(release: Path) -> None:
     path, out = release / "etcd.helios", release / "report.html"
     with closing(sqlite3.connect(path)) as connection:

@@ -13,6 +13,8 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
 from tests.support.systems import posix_files
 
+pytestmark = pytest.mark.slow
+
 Shell = Any  # the class is in conftest, which cannot be imported
 ADMIN = {"HELIOS_PASSWORD": "admin123"}
 VIEWER = {"HELIOS_PASSWORD": "viewer123"}
@@ -28,7 +30,6 @@ def sentence_of(done: subprocess.CompletedProcess[str], code: int) -> str:
     return line
 
 
-@pytest.mark.slow
 def test_unknown_host(shell: Shell) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", "https://no-such-host.invalid:8443", "--user", "admin")
@@ -46,7 +47,6 @@ def test_connection_refused(shell: Shell) -> None:
     assert explain(Cause.REFUSED, "").summary[:-1] in sentence_of(done, 3)
 
 
-@pytest.mark.slow
 def test_tls_to_a_plain_port(shell: Shell, gateway: str) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", gateway.replace("http:", "https:"), "--user", "admin")
@@ -76,7 +76,6 @@ def test_wrong_path(shell: Shell, gateway: str) -> None:
     assert "address" in sentence_of(shell.run("tail", f"{gateway}/elsewhere", "--user", "admin"), 3)
 
 
-@pytest.mark.slow
 def test_stopped_node_sends_no_status(shell: Shell, own_gateway: str) -> None:
     stop_node(own_gateway, "node1")
     shell.environment = ADMIN
@@ -97,14 +96,12 @@ def stop_node(url: str, node: str) -> None:
         assert response.status == 200
 
 
-@pytest.mark.slow
 @posix_files
 def test_file_system_without_write_support(shell: Shell) -> None:
     done = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")
     assert "/proc/helios" in sentence_of(done, 1)
 
 
-@pytest.mark.slow
 def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> None:
     resource = pytest.importorskip("resource", reason="Windows has no such limit")
     path = tmp_path / "events.jsonl"

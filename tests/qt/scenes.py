@@ -29,6 +29,7 @@ from PySide6.QtWidgets import (
 from tests.support.files import FIXTURES
 
 _FOLDER: Final = FIXTURES / "scenes"
+_IS_RENEWING: Final = bool(os.environ.get("HELIOS_NEW_SCENES"))
 _ROLE: Final = Qt.ItemDataRole
 # Other versions of Qt and FreeType round and smooth a little differently.
 _SHIFT_PX: Final = 2
@@ -40,20 +41,34 @@ Pixels = npt.NDArray[np.int16]
 
 def check_scene(name: str, *parts: QWidget, picture: QWidget | None = None) -> None:
     """Fail unless the texts of `parts`, and the pixels of `picture`, are those that are stored under this name."""
+    check_text(name, scene_lines(*parts))
+    if picture is not None:
+        check_picture(name, picture.grab().toImage())
+
+
+def scene_lines(*parts: QWidget) -> list[str]:
+    """Return one line per visible label, button, menu entry and row in these widgets."""
     for _level in range(3):  # of nested layouts
         QApplication.sendPostedEvents()
-    text = "".join(f"{line}\n" for part in parts for line in _lines(part))
-    image = None if picture is None else picture.grab().toImage()
-    if os.environ.get("HELIOS_NEW_SCENES"):
-        (_FOLDER / f"{name}.txt").write_text(text, "utf-8")
-        if image is not None:
-            image.save(str(_FOLDER / f"{name}.png"))
-    assert text == (_FOLDER / f"{name}.txt").read_text("utf-8"), name
-    if image is not None:
-        new, stored = _pixels(image), _pixels(QImage(str(_FOLDER / f"{name}.png")))
-        assert new.shape == stored.shape, name
-        odd = np.argwhere(_unmatched(new, stored) | _unmatched(stored, new))
-        assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
+    return [line for part in parts for line in _lines(part)]
+
+
+def check_text(name: str, lines: list[str]) -> None:
+    """Fail unless these lines are stored under this name."""
+    path, text = _FOLDER / f"{name}.txt", "".join(f"{line}\n" for line in lines)
+    if _IS_RENEWING:
+        path.write_text(text, "utf-8")
+    assert text == path.read_text("utf-8"), name
+
+
+def check_picture(name: str, image: QImage) -> None:
+    """Fail unless a picture like this one is stored under this name."""
+    if _IS_RENEWING:
+        image.save(str(_FOLDER / f"{name}.png"))
+    new, stored = _pixels(image), _pixels(QImage(str(_FOLDER / f"{name}.png")))
+    assert new.shape == stored.shape, name
+    odd = np.argwhere(_unmatched(new, stored) | _unmatched(stored, new))
+    assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
 
 
 def _pixels(image: QImage) -> Pixels:

@@ -2,24 +2,30 @@
 
 import sys
 from collections.abc import AsyncIterator
+from difflib import unified_diff
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import QPoint, Qt, QTimer
 from PySide6.QtWidgets import QApplication, QMenu
 
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, place
-from tests.qt.scenes import check_scene
+from tests.qt.graphs.driver import drawn, place, tip
+from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines
 from tests.support.fakes import START_S, FakeCluster, show
 from tests.support.recordings import NODES, begin, written
+from tests.support.reports import real_recording
 from tests.support.waiting import until
 from tests.tools.pictures import is_loaded
 
@@ -83,7 +89,12 @@ async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[Fake
 
 async def settle(window: MainWindow) -> None:
     charts = window.panels.charts
+    own = Qt.FindChildOption.FindDirectChildrenOnly
+    delays = [
+        timer for part in (charts, window.panels.timeline.header) for timer in part.findChildren(QTimer, options=own)
+    ]
     for _turn in range(2):
+        await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in delays))
         window.pacer.refresh()
         await charts.tasks.wait()
         await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
@@ -191,3 +202,134 @@ async def test_node_range_and_past_incident(window: MainWindow) -> None:
     click_row(window, "the leader")
     await until(lambda: window.view.is_replay)
     await check(window, "incident")
+
+
+class Tour:
+    """Notes what each step of a user changes on the screen, for one comparison at the end."""
+
+    def __init__(self, window: MainWindow) -> None:
+        self.window = window
+        self.lines: list[str] = []
+        self._shown: list[str] = []
+        QApplication.clipboard().clear()
+
+    async def after(self, step: str) -> None:
+        """Note a step that was just taken, and its effect."""
+        await settle(self.window)
+        before, self._shown = self._shown, self._read()
+        changes = list(unified_diff(before, self._shown, n=0))[2:]
+        self.lines += [f"## {step}", *(line for line in changes if not line.startswith("@"))]
+
+    async def press(self, *all_keys: str) -> None:
+        """Press these keys, each as one step."""
+        for keys in all_keys:
+            user.press(self.window, keys)
+            await self.after(keys)
+
+    async def choose(self, title: str) -> None:
+        """Note the open menu, and click an entry."""
+        menu = QApplication.activePopupWidget()
+        assert isinstance(menu, QMenu)
+        self.lines.append(f"menu: {'; '.join(map(str.strip, scene_lines(menu)))}")
+        user.choose(menu, title)
+        await self.after(title)
+
+    def point_everywhere(self) -> None:
+        """Note the tool tips of the lanes, and those of the first graph except its values."""
+        charts = self.window.panels.charts
+        top = round(charts.drawn[0].area.top()) if charts.drawn else round(charts.axis_area.top())
+        for y in range(12, top + 20, 16):
+            tips = (tip(charts, QPoint(charts.gutter + x, y)) for x in range(5, round(charts.scale.width_px), 90))
+            self.lines += [f"tip: {text!r}" for text in dict.fromkeys(tips) if f"tip: {text!r}" not in self.lines]
+        user.point(self.window.panels.header.cluster)
+
+    def _read(self) -> list[str]:
+        panels = self.window.panels
+        charts, rows = panels.charts, panels.timeline.rows
+        since, until, selected = (
+            at_ns and time_text(at_ns, TimeStyle.UTC) for at_ns in (*charts.visible_ns(), charts.pinned_ns)
+        )
+        return [
+            " | ".join(panels.header.headline),
+            *scene_lines(
+                panels.header.range, panels.header.pause, panels.nodes, charts, panels.timeline, panels.graph_list
+            ),
+            f"graphs from {since} to {until}, selected {selected}",
+            f"top row {rows.verticalScrollBar().value()}",
+            f"focus on {type(self.window.focusWidget()).__name__}",
+            f"clipboard {QApplication.clipboard().text()[:300]!r}",
+        ]
+
+
+@pytest.mark.usefixtures("night")
+async def test_tour_of_the_graphs(window: MainWindow) -> None:
+    tour, charts = Tour(window), window.panels.charts
+    await tour.after("start")
+    tour.point_everywhere()
+    user.click(charts, place(charts, SPIKE_S, 150))
+    user.point(window.panels.header.cluster)
+    await tour.press("Left", "Right", "Ctrl+C", "Esc", "+", "Shift+Left", "-", "Esc")
+    for title in ("Enlarge", "Show all", "Move down", "Remove"):
+        user.click(charts, charts.drawn[0].area.center().toPoint(), user.RIGHT)
+        await tour.choose(title)
+    user.point(window.panels.header.cluster)
+    for words in ("append_entries p50", "requests", "Last 5 min"):
+        user.press(window, "Ctrl+K")
+        field = QApplication.focusWidget()
+        assert field is not None
+        user.fill(field, words)
+        user.press(field, "Return")
+        await tour.after(f"search for {words}")
+    table = charts.labels.tables[0]
+    table.setFocus(Qt.FocusReason.TabFocusReason)
+    await tour.press("Down", "Space", "Return", "Ctrl+Shift+C")
+    check_picture("copied-graph", QApplication.clipboard().image())
+    check_text("graphs-tour", tour.lines)
+
+
+async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> None:
+    tour, timeline = Tour(window), window.panels.timeline
+    header, rows = timeline.header, timeline.rows
+    await tour.after("start")
+    click_row(window, "3 times")
+    await tour.press("Left", "Right", "Down", "Shift+Down", "Ctrl+C", "Esc")
+    for title in ("Not latency_rise", "Copy raw", "Only node", "Since here", "Clear"):
+        user.click_row(rows, rows.indexAt(QPoint(5, 5)), user.RIGHT)
+        await tour.choose(title)
+    for text in ("severity:loud", "nothing", ""):
+        user.press(window, "Ctrl+F")
+        user.fill(header.search, text)
+        await tour.press("Return")
+    await tour.press("Ctrl+F")
+    user.click(header.nodes)
+    await tour.choose("node2")
+    user.click(header.nodes)
+    await tour.after("all nodes")
+    user.turn_wheel(rows.viewport(), -1)
+    night.frame("node1", "error", {"error": "out of memory"})
+    await tour.after("a row arrives while the list is scrolled")
+    user.click(rows.newer)
+    await tour.after("show the new row")
+    check_text("timeline-tour", tour.lines)
+
+
+@pytest.mark.parametrize("name", ["go-leader-and-two-of-five-killed", "etcd-third-restart", "logs"])
+async def test_tour_of_a_real_recording(
+    hidden_window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    monkeypatch.setattr(ViewContext, "present_ns", 1_900_000_000 * NS)  # the date of today would be left out
+    window, tour = hidden_window, Tour(hidden_window)
+    window.view.set_appearance(DARK, TimeStyle.UTC)
+    window.resize(1_280, 800)
+    window.show()
+    replay, _warning = await Opener(tmp_path).open(real_recording(tmp_path, name), 0)
+    window.view.navigator.open_file(replay)
+    window.view.navigator.select_time(None)
+    await tour.after("open")
+    page = window.panels.side.splitter.widget(0)
+    assert page is not None
+    check_picture(name, page.grab().toImage())
+    tour.point_everywhere()
+    await tour.press("Ctrl+Shift+G", "Ctrl+Shift+G", "Ctrl+G")
+    check_picture(f"{name}-incident", page.grab().toImage())
+    check_text(f"{name}-tour", tour.lines)

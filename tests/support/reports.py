@@ -15,6 +15,9 @@ from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
+from helios_desktop.etcd.logs.observations import observations_of
+from tests.support.etcd.real_logs import whole_history
+from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "https://node1:8443"}
 CHECKPOINT_EVERY = 5_000
@@ -34,6 +37,13 @@ def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | Non
         writer.end_run(run[-1].received_ns)
     connection.close()
     return path
+
+
+def real_recording(folder: Path, name: str) -> Path:
+    """Write a recording of a real cluster: one of `fixtures/sequences`, or for "logs" the logs of stopped members."""
+    if name == "logs":
+        return record(folder / "logs.helios", list(observations_of(whole_history("stops"))))
+    return record(folder / f"{name}.helios", read_recording(RECORDINGS / f"{name}.json.xz").observations)
 
 
 def record_with_a_hole(

@@ -27,6 +27,8 @@ from tests.support.scripted_monitor import STATUS, OutputStream, cluster_of, pha
 from tests.support.systems import posix_files
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
     return await record(cluster, RecordOptions(path, for_s, **options), err)

@@ -21,6 +21,8 @@ from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.timeline.row import Query, RowKind
 from tests.support.recordings import begin
 
+pytestmark = pytest.mark.slow
+
 MIB = 1024 * 1024
 START_NS = 1_800_000_000 * NS
 LONG = "x" * 200_000

@@ -4,7 +4,6 @@ import json
 from datetime import UTC, datetime
 from pathlib import Path
 
-import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
@@ -15,8 +14,6 @@ from tests.support.etcd.real_logs import real_lines
 from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
 from tests.support.reports import Element, record, report, section
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
-
-pytestmark = pytest.mark.slow
 
 
 def findings(page: Element) -> dict[str, str]:

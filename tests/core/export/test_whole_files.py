@@ -12,19 +12,23 @@ from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.version import program_version
-from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.row import Query, RowKind
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, three_live
-from tests.support.reports import record, report
+from tests.support.reports import real_recording, record, report
 
 EXPECTED = FIXTURES / "exports"
 ZONE = timezone(timedelta(hours=1))
 START_NS = FoldDriver().now_ns
 RANGE = EventFilter(since_ns=START_NS + 8 * NS, until_ns=START_NS + 118 * NS)
+BLOCKS = {"h1", "h2", "h3", "p", "li", "tr", "dt", "dd"}
+CHART_PARTS = {"name", "lane", "graph", "ticks"}
 WORDS_OF_ETCD = re.compile(r"etcd|\bWAL\b|fsync|backend|defrag|quota|kube|revision", re.IGNORECASE)
 
 
@@ -64,7 +68,7 @@ def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def assert_is_expected(path: Path) -> None:
     text = path.read_bytes().decode().replace(program_version(), "VERSION")
-    path.write_bytes(re.sub(r"(?s)(?<=<style>).*?(?=</style>)|(?<=VERSION on )[^<]*", "…", text).encode())
+    path.write_bytes(re.sub(r"(?s)(?<=<style>).*?(?=</style>)|(?<=VERSION on )[^<\n]*", "…", text).encode())
     assert path.read_text("utf-8") == (EXPECTED / path.name).read_text("utf-8"), f"the new file is {path}"
 
 
@@ -79,6 +83,35 @@ def test_export(night: Path, file_format: Format) -> None:
 def test_report(night: Path) -> None:
     report(night, zone=ZONE, since_ns=RANGE.since_ns, until_ns=RANGE.until_ns)
     assert_is_expected(night.with_suffix(".html"))
+
+
+def test_filtered_export_says_what_it_has(night: Path) -> None:
+    path = night.with_name("filtered.md")
+    query = Query(frozenset({RowKind.ERRORS, RowKind.ELECTIONS}), parse_filter("node:node1,node2 -before"))
+    request = ExportRequest(Format.MARKDOWN, START_NS + 300 * NS, query, ZONE)
+    write_export(path, EventSource(night), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    assert_is_expected(path)
+
+
+@pytest.mark.parametrize(
+    ("name", "seconds"),
+    [
+        ("go-leader-and-two-of-five-killed", None),
+        ("go-delay-follower", None),
+        ("etcd-next-restarted-too-early", None),
+        ("etcd-third-restart", 14),
+        ("logs", None),
+    ],
+)
+def test_words_in_the_report_of_a_real_cluster(tmp_path: Path, name: str, seconds: int | None) -> None:
+    recording = real_recording(tmp_path, name)
+    with JournalReader(recording) as reader:
+        until_ns = seconds and reader.runs()[0].started_ns + seconds * NS
+    page = report(recording, until_ns=until_ns)
+    blocks = (part.text for part in page.one("body").all() if part.tag in BLOCKS or part.classes() & CHART_PARTS)
+    path = recording.with_suffix(".txt")
+    path.write_text("".join(f"{text[:400].strip()}\n" for text in blocks if text), "utf-8")
+    assert_is_expected(path)
 
 
 def test_helios_gets_no_words_of_etcd(tmp_path: Path) -> None:

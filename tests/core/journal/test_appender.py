@@ -29,6 +29,8 @@ from tests.support.journal_checks import check_whole
 from tests.support.systems import removes_open_file
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
 
@@ -486,7 +488,6 @@ async def test_status_reports_an_unexpected_error_while_opening(tmp_path: Path) 
         assert live.problem == "internal error"
 
 
-@pytest.mark.slow
 async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 500)
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.RETENTION_INTERVAL_S", 0.05)

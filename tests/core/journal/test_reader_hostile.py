@@ -22,6 +22,8 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.system import threads
 from tests.fixtures.journals import hostile
 
+pytestmark = pytest.mark.slow
+
 ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"
 
 WRONG_VALUES = (
@@ -110,14 +112,12 @@ def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: st
         reader.connection.execute(f"SELECT sum(rowid) FROM {table}").fetchone()  # noqa: S608 - ours
 
 
-@pytest.mark.slow
 def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recording: Path) -> None:
     hostile.inflating("checkpoint", "state", recording)
     with JournalReader(whole) as reader, JournalReader(recording) as changed:
         assert position_at(changed, 100).projection.state == position_at(reader, 100).projection.state
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
 def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
     hostile.CONTENTS[name](recording)
@@ -133,7 +133,6 @@ def test_rebuild_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, na
     assert {path.name for path in tmp_path.iterdir()} <= {"a.helios", "new.helios"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("wrong", WRONG_VALUES)
 def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
     column, _blank, value = wrong.partition(" ")

@@ -18,6 +18,8 @@ from tests.core.journal.limited import PLENTY, SEGMENT, JournalWithLimits, run
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 from tests.support.journal_checks import check_whole, event_numbers
 
+pytestmark = pytest.mark.slow
+
 SEGMENT_S: Final = SEGMENT * APART_NS / NS
 DAY_NS: Final = 86_400 * NS
 

@@ -4,6 +4,7 @@ import json
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import combinations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -12,6 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
@@ -20,6 +22,7 @@ from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from tests.core.timeline.streams import STREAMS, message, played
 from tests.support.examples import examples
 from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.reports import real_recording
 from tests.support.timelines import followed, journal_of, rows_of
 
 
@@ -87,3 +90,15 @@ def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], t
                 assert rows_of(timeline, Query(frozenset({kind}), chosen)) == [row for row in rows if row.kind is kind]
         from_memory, *others = ([row.key for row in rows if row.event is not None] for rows in listed)
         assert others == [from_memory, from_memory]
+
+
+def test_each_range_of_a_real_recording_has_the_rows_that_overlap_it(tmp_path: Path) -> None:
+    with JournalReader(real_recording(tmp_path, "etcd-next-restarted-too-early")) as reader:
+        timeline, kinds = read_timeline(reader), ALL_KINDS - {RowKind.PERIODIC}
+        every = rows_of(timeline, Query(kinds))
+        for since_ns, until_ns in combinations(sorted({row.at_ns for row in every})[::3], 2):
+            query = Query(kinds, EventFilter(since_ns=since_ns, until_ns=until_ns))
+            rows = [row for row in every if row.overlaps(query.filter)]
+            assert rows_of(timeline, query) == paged(timeline, query) == rows
+            assert timeline.newest(query, len(every), every[-1].position) == rows[::-1]
+            assert timeline.counts(query.filter, kinds) == Counter(row.kind for row in rows)

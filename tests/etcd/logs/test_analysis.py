@@ -19,6 +19,8 @@ from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from tests.support.etcd.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
 
+pytestmark = pytest.mark.slow
+
 _ABOUT_RAFT: Final = {fault.partition(" ")[0] for truth in TRUTHS.values() for fault in truth.faults} | {"flapping"}
 
 

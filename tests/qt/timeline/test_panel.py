@@ -178,7 +178,6 @@ async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: Windo
     assert driver.window.panels.side.is_open("inspector")
 
 
-@pytest.mark.slow
 async def test_arrows_step_through_all_rows_also_those_of_incidents(past: WindowDriver) -> None:
     elect(past.fake)
     go_on(past.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))

@@ -11,6 +11,8 @@ from tests.tiers import slow_except
 from tests.tools.truth.incidents import judge_incidents
 from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario
 
+pytestmark = pytest.mark.slow
+
 LEADER: Final = True
 FOLLOWER: Final = False
 SCENARIOS: Final = {
@@ -75,7 +77,6 @@ def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage() -> Non
     assert incident.outage.is_proved
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("seed", range(5))
 def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> None:

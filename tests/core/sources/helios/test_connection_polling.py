@@ -513,3 +513,14 @@ def test_missed_polls_are_not_made_up_for_after_a_suspension() -> None:
     driver.give(ReadEnded(2, 200))
     driver.lose(Cause.NOT_HELIOS)
     assert driver.connection.deadline_ns == driver.now_ns + POLL_INTERVALS_S[STATUS] * NS
+
+
+def test_response_that_is_too_large_is_named_until_one_fits() -> None:
+    driver = ConnectionDriver(token="given")
+    driver.give(Poll(LATENCY))
+    driver.go_live()
+    driver.give(ReadEnded(1, None, Failure(Cause.MESSAGE_TOO_BIG, "more than 16.8 MB")))
+    driver.live_for(60)
+    driver.give(ReadEnded(2, 200))
+    causes = [change.cause for change in driver.changes if change.phase is Phase.LIVE]
+    assert causes == [Cause.NONE, Cause.MESSAGE_TOO_BIG, Cause.NONE]

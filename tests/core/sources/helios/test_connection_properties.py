@@ -346,9 +346,8 @@ class _Simulation:
             assert self.login is None
 
 
-@pytest.mark.slow
 @pytest.mark.fuzz
-@pytest.mark.parametrize("block", range(8))
+@pytest.mark.parametrize("block", [0, 1, *(pytest.param(block, marks=pytest.mark.slow) for block in range(2, 8))])
 def test_connection_invariants_hold_on_random_walks(block: int) -> None:
     phases: set[Phase] = set()
     resumed = 0
