@@ -44,10 +44,16 @@ class AppInterface(Protocol):
         """
 
     async def connect(self, config: ClusterConfig) -> None:
-        """Open and show a cluster. Return once it is connecting."""
+        """Start to monitor a cluster, and show it, without waiting for the connection.
+
+        An unreachable cluster raises no error: the window shows the problem.
+        """
 
     async def open_recording(self, *paths: Path) -> None:
-        """Show a recording, or logs. The live cluster is still monitored.
+        """Load and show a recording or logs, unless the user cancels. The live cluster is still monitored.
+
+        Args:
+            *paths: One recording, or any number of log files and folders.
 
         Raises:
             RecordingError: The files cannot be read.

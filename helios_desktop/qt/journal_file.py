@@ -14,7 +14,10 @@ T = TypeVar("T")
 
 
 class OpenFile:
-    """A reader of `path` for one thread. It is opened when needed, and again if the file was replaced."""
+    """Holds a `JournalReader` of the journal or recording at `path`, for one thread. Call `close` at the end.
+
+    The file is opened by the first call of `reader`, and again if it was replaced.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path

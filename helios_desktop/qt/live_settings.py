@@ -55,7 +55,11 @@ class FileWatch(QObject):
 
 
 class LiveSettings(QObject):
-    """The settings. After `watch`, changes by other programs are noticed too."""
+    """The user's current settings, with a signal for changes. After `watch`, edits by other programs apply too.
+
+    Args:
+        file: The settings file, which is read immediately. Errors in its content are listed in `mistakes`.
+    """
 
     changed = Signal()
     """`current` or `mistakes` changed."""

@@ -102,7 +102,7 @@ class _PaintWatcher(QObject):
 
 
 async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
-    """Return when `widget` has been painted, or after `within_s` if it is not visible, for example minimised."""
+    """Wait until `widget` is next painted, for at most `within_s` seconds. A timeout raises no error."""
     watcher = _PaintWatcher(widget)
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(within_s):

@@ -234,7 +234,7 @@ class Navigator(QObject):
         self._go(transitions.with_incident(self._shown, None))
 
     async def shut_down(self) -> None:
-        """Wait for what is being read, and close the file. Nothing is signalled any more."""
+        """Block all signals, close the open replay, and wait without a timeout for pending reads. Call it last."""
         self.blockSignals(True)
         self._go(OnStartPage())
         await self._tasks.wait()

@@ -18,7 +18,8 @@ class ShownIncident:
     Attributes:
         incident: The version of the incident that was opened.
         is_past: The incident is over, and the window shows its whole period instead of the cluster at one time.
-        last_ns: When the incident was last detected, if its end was not recorded.
+        last_ns: When the incident was last detected, in epoch nanoseconds, or None. It stands in for an end that was
+            not recorded.
     """
 
     incident: Incident

@@ -179,7 +179,11 @@ def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
 
 
 class OverviewStream(Stream):
-    """The messages of the web page. `describe` returns its data; None if there is none yet."""
+    """The WebSocket stream that sends `overview` messages to the gateway's web page.
+
+    Args:
+        describe: Returns a new result of `Overview.describe` for each message; None if there is no data yet.
+    """
 
     needs_live_data = False
 
@@ -215,7 +219,14 @@ class OverviewStream(Stream):
 
 
 class WatchedSimulation(SimulatedCluster):
-    """A `SimulatedCluster`, with the same arguments, that also monitors itself to compute the web page's data."""
+    """A `SimulatedCluster` that also monitors itself to compute the web page's data, while `run` runs.
+
+    Args:
+        simulation: The simulation to advance and serve.
+        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        speed: Simulated seconds per second.
+        description: One line that is printed at the start, such as "a simulated cluster of 3 nodes".
+    """
 
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float = 1.0, description: str = ""
@@ -262,7 +273,7 @@ class _SimulationMonitor:
 
 
 def simulate(settings: ClusterSettings) -> WatchedSimulation:
-    """Return the cluster that the configuration describes."""
+    """Create a simulated cluster from the section [cluster], led by node1. Call its `run` to advance it."""
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     # The port serves node1, and only a leader has latencies to show.
     simulation = Simulation(

@@ -130,9 +130,16 @@ class GatewayService:
         self._stop_now = asyncio.Event()
 
     async def run(self, announce: Callable[[], None]) -> bool:
-        """Run the gateway, and call `announce` when its ports are open.
+        """Serve until `stop` is called, SIGINT or SIGTERM arrives, or a task ends.
 
-        Return False if a task has failed. Raises `PortError`.
+        Args:
+            announce: Called once, when the ports are open.
+
+        Returns:
+            False if a task has failed, which is logged; otherwise True.
+
+        Raises:
+            PortError: A port cannot be opened.
         """
         with self._signals():
             async with self._gateway.serving():
@@ -152,7 +159,10 @@ class GatewayService:
         return is_ok
 
     def stop(self) -> None:
-        """Wait for the clients to disconnect, then stop. A second call stops immediately."""
+        """Ask `run` to stop once the clients have disconnected, or after `[server] drain_s`. This call does not wait.
+
+        A second call makes `run` stop without waiting for the clients.
+        """
         (self._stop_now if self._stop.is_set() else self._stop).set()
 
     def reload(self) -> None:

@@ -60,7 +60,7 @@ class ClusterAlerting:
 
     @property
     def all(self) -> tuple[Alert, ...]:
-        """The active and the resolved alerts that the user wants to know about."""
+        """The active alerts and then the resolved alerts, as far as `AlertSettings.notifies` selects them."""
         return tuple(
             alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
         )
@@ -75,7 +75,7 @@ class ClusterAlerting:
                 self._remove_listener = source.listen(self._on_observation)
 
     def stop(self) -> None:
-        """Stop checking."""
+        """Stop checking for alerts until the next `follow`. The alerts are kept, and the notifier is not stopped."""
         self._remove_listener()
         self._remove_listener = lambda: None
         self.source = None

@@ -117,8 +117,8 @@ class DeliveryError(Exception):
     """A notification was not delivered.
 
     Args:
-        summary: The error message: a sentence without secrets.
-        advice: The next step for the user.
+        summary: The error message: a sentence without secrets, such as "The command has an unclosed quote."
+        advice: The next step for the user, such as "Correct it in the settings."
         retry_after_s: How long the server asks to wait; 0 if it does not.
     """
 
@@ -136,6 +136,8 @@ def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
 
 async def deliver(channel: AlertChannel, settings: AlertSettings, notification: Notification) -> str:
     """Send a notification once, without retrying.
+
+    Waits for the webhook's response (timeout 15 s), or for the command to exit (it is killed after 30 s).
 
     Args:
         channel: Where to send the notification. The channel must be set in `settings`.
@@ -157,10 +159,10 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
 
 
 async def send_heartbeat(url: str) -> None:
-    """Post an empty JSON object to `url`, without retrying.
+    """Post an empty JSON object to `url`, and wait for the response, without retrying.
 
     Raises:
-        DeliveryError: The request failed, or the status was not 2xx.
+        DeliveryError: The request failed, timed out after 15 s, or the status was not 2xx.
     """
     with _hiding_internal_errors():
         await _post(url, {})
@@ -178,7 +180,12 @@ def _hiding_internal_errors() -> Iterator[None]:
 
 
 async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
-    """Send a test notification once, and return one result per channel that is set."""
+    """Send a test notification to all channels that are set, concurrently and without retrying, and wait for them.
+
+    Returns:
+        One result per channel. A failure or a timeout (webhook 15 s, command 30 s) is a FAILED result, not an
+        exception.
+    """
     now_ns = time.time_ns()
     test = Notification(
         "Helios Desktop", "TEST", f"test-{now_ns // NS}", Severity.INFO, "This is a test notification.", now_ns

@@ -205,7 +205,7 @@ _RESOLVE_DELAYS_S: Final = (3, 12, 60)
 class Alerts(Struct, frozen=True, gc=False):
     """The alerts of one cluster, as of the last check.
 
-    The mappings are keyed by kind and subject.
+    The mappings are keyed by kind and subject. Times are nanoseconds since the Unix epoch.
 
     Attributes:
         checked_ns: The time of the last check; 0 before the first.

@@ -46,7 +46,7 @@ class SentAlert(Struct, frozen=True):
         resolved: The notification of the end; None while the alert is active.
         delivered: The channels that were set while the alert was active, with the stage that each has received.
         votes: Rises to an odd number if a recorder proposes the end, and to an even number if one objects.
-        end_number: The order of the ends in the log, which the clocks of several recorders cannot give.
+        end_number: A sequence number that orders the resolved alerts, since the recorders' clocks can differ.
         over: The troubles of `active` that a recorder has seen to be over.
     """
 
@@ -142,7 +142,8 @@ def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[s
     Args:
         entry: The alert's entry so far.
         alert: The alert as of this check.
-        now_ns: The time of the check. Alerts about the monitor itself get a reminder every `REPEAT_NS`.
+        now_ns: The time of the check, since the Unix epoch. Alerts about the monitor itself get a reminder every
+            `REPEAT_NS`.
         troubles: The `SentAlert.announcement` of each of the alert's troubles.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
@@ -167,7 +168,12 @@ def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAle
 
 
 def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
-    """Return the entry with a proposal to end the alert if `is_over`, or else with an objection to any proposal."""
+    """Return the entry with this recorder's vote on ending the alert, for other recorders that share the log.
+
+    Args:
+        entry: The entry of an active alert. The vote changes only `votes`, and does not resolve the alert.
+        is_over: True proposes the end. False objects to a pending proposal, and does nothing without one.
+    """
     return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
 
 
@@ -186,8 +192,8 @@ def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = Tru
 
     Args:
         entry: The entry of the active alert.
-        text: The alert's final sentence.
-        until_ns: When the condition ended. A time before its start is raised to the start.
+        text: The alert's final sentence, without the cluster's name, such as "n1 was stopped for 20 s."
+        until_ns: When the condition ended, since the Unix epoch. A time before its start is raised to the start.
         is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
     """
     until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back

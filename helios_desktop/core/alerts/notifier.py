@@ -55,7 +55,7 @@ _log = logging.getLogger(__name__)
 
 
 def local_time() -> datetime:
-    """Return the current local time."""
+    """Return the current time as an aware datetime in the system's time zone."""
     return datetime.now().astimezone()
 
 
@@ -197,7 +197,11 @@ class Notifier:
         return due if due and channel in channels_of(settings) and not settings.is_quiet(self._now()) else {}
 
     async def run(self) -> None:
-        """Store the log and deliver notifications until cancelled."""
+        """Save the notification log and deliver the due notifications until cancelled. Run this as a background task.
+
+        A failed delivery or save does not raise: it is logged, listed in `problems` and retried. On cancellation,
+        unsaved changes are written, but pending deliveries are not awaited.
+        """
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(keep_running(self._keep_saved, "storing the notification log"))

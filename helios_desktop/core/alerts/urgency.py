@@ -42,8 +42,8 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last tick. A trouble counts only if its rule fired at that tick, except for past
-            outages that were not announced.
+        now_ns: The exact time of the last tick, since the Unix epoch. A trouble counts only if its rule fired at that
+            tick, except for past outages that were not announced.
     """
     troubles = _troubles(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
@@ -78,10 +78,12 @@ def _unannounced_outages(incident: Incident) -> int:
 
 
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:
-    """Return whether an incident can be the trouble that an earlier run has announced.
+    """Return whether an incident may be the continuation of an alert that an earlier monitoring run has sent.
+
+    Any incident above NOTICE qualifies, except one with only slowness if the alert did not announce slowness.
 
     Args:
-        incident: An open incident. Mere slowness counts only if slowness was announced.
+        incident: An open incident.
         announced: The `Notification.troubles` of the earlier alert.
     """
     is_hiccup = set(_troubles(incident)) == {_SLOW} and _SLOW not in announced

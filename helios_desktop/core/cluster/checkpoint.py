@@ -53,7 +53,7 @@ _COMPRESSION_LEVEL: Final = 1
 
 
 class CheckpointError(ValueError):
-    """The bytes are not a state of this version."""
+    """A checkpoint cannot be restored, because it is damaged, too large, or has a layout that is unknown."""
 
 
 class _StoredPendingEvent(Struct, frozen=True, gc=False):

@@ -46,6 +46,8 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
 def first_tick(at_ns: int, seen: LastSeen) -> Observation:
     """Return a tick at `at_ns` that carries `seen`, the result of `last_seen_in` for the previous run.
 
+    `at_ns` is in nanoseconds since the Unix epoch.
+
     Fold this tick first in a new run, so that the changes between the two runs become events.
     """
     return Observation(MONITOR, 0, at_ns, Kind.TICK, msgspec.json.encode(seen).decode(), _SOURCE)

@@ -74,7 +74,10 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
 
 
 def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
-    """Return a sentence about the connections that fail at a tunnel; "" if there are none."""
+    """Return a sentence that says to which members a tunnel or forwarded port may have ended.
+
+    Only the observers with `is_tunnel_in_doubt` count. The result is "" if there are none.
+    """
     nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 

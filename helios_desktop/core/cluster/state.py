@@ -40,7 +40,7 @@ NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 
 
 class TopicState(Struct, frozen=True, gc=False):
-    """One subscription of an observer.
+    """One subscription of an observer. Times are nanoseconds since the Unix epoch.
 
     Attributes:
         requested: Whether our last `subscribe` included the topic. A client that never subscribed gets all topics.
@@ -62,14 +62,19 @@ class TopicState(Struct, frozen=True, gc=False):
 
 
 class RateSample(Struct, frozen=True, gc=False):
-    """Message counts at `at_ns` per topic (in the order of `Topic`). Rates are computed from them."""
+    """The cumulative message counts of one server at a tick, from which rates are computed.
+
+    Attributes:
+        at_ns: The time of the tick, since the Unix epoch.
+        counts: One count per topic, in the order of `Topic`.
+    """
 
     at_ns: int
     counts: tuple[int, ...]
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a counter, at `at_ns`."""
+    """The value of a counter at `at_ns` (since the Unix epoch), from which its next rate is computed."""
 
     at_ns: int
     value: int | float
@@ -105,7 +110,7 @@ class MessageCounters(Struct, frozen=True, gc=False):
 
 
 class ConnectionState(Struct, frozen=True, gc=False):
-    """The monitor's connection to one server.
+    """The monitor's connection to one server. Times are nanoseconds since the Unix epoch.
 
     The fields from `phase` to `token_expires_at_ns` are those of the `ConnectionChange` in `changed`.
     """
@@ -135,10 +140,10 @@ class Traffic(Struct, frozen=True, gc=False):
     """Statistics of the messages from one server. The counts only rise, also across reconnects."""
 
     last_ns: int | None = None
-    """When the last message of any type arrived; None while `messages` is 0."""
+    """When the last message of any type arrived, since the Unix epoch; None while `messages` is 0."""
     messages: int = 0
     malformed: int = 0
-    """At most `messages`."""
+    """How many of `messages` were malformed."""
     lost: int = 0
     """The number of gaps, each of at least one message."""
     counters: MessageCounters = MessageCounters()
@@ -149,7 +154,7 @@ class Traffic(Struct, frozen=True, gc=False):
     rtt_ns: int | None = None
     """The round trip time of the last ping."""
     clock_offset_ns: int | None = None
-    """How far the server's clock was at least ahead at that ping; negative if behind, 0 if within the round trip."""
+    """The server's clock minus ours at the last ping, as the smallest possible offset; 0 if within the round trip."""
 
     @property
     def not_understood(self) -> int:
@@ -158,7 +163,10 @@ class Traffic(Struct, frozen=True, gc=False):
 
 
 class Freshness(Struct, frozen=True, gc=False):
-    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`."""
+    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`.
+
+    Times are nanoseconds since the Unix epoch.
+    """
 
     last_status_ns: int | None = None
     """When the last status arrived; None before the first."""
@@ -188,12 +196,12 @@ class IntervalMean(Struct, frozen=True, gc=False):
 
 
 class LatencyLevel(Struct, frozen=True, gc=False):
-    """What is usual for one kind of RPC.
+    """The baseline latency of one kind of RPC, against which rises are detected.
 
     Attributes:
         usual_ms: The last values outside of rises, oldest first.
         rise: The rise that lasts, if any.
-        last_ns: When the last value arrived.
+        last_ns: When the last value arrived, since the Unix epoch; 0 before the first.
         has_totals: Whether the values are means between two messages, because the averages are totals.
     """
 
@@ -228,9 +236,9 @@ class ObserverState(Struct, frozen=True, gc=False):
     counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
     """The last sample of each counter among the custom metrics, by name."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
-    """For each kind of RPC whose last latency has no percentiles."""
+    """The mean latency between two messages, for each kind of RPC whose last latency has no percentiles."""
     latency_levels: Mapping[str, LatencyLevel] = MappingProxyType({})
-    """For each kind of RPC, unless the server reports on each follower."""
+    """The baseline latency for each kind of RPC, unless the server reports on each follower."""
     not_understood: Sourced[str] | None = None
     """The beginning of the last message that was not understood, and the reason as a phrase."""
 
@@ -245,7 +253,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """The kind of server, for messages: "member" or "server"."""
+        """The word for this server in texts for the user: "member" or "server"."""
         return self.capabilities.server
 
     @property
@@ -285,6 +293,8 @@ class ObserverState(Struct, frozen=True, gc=False):
 class NodeState(Struct, frozen=True, gc=False):
     """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.
 
+    Points in time are nanoseconds since the Unix epoch.
+
     Attributes:
         id: The member's name.
         address: The address from the member list; "" if unknown.
@@ -321,7 +331,7 @@ class NodeState(Struct, frozen=True, gc=False):
 
 
 class LeadershipSpan(Struct, frozen=True, gc=False):
-    """A period in which one member was known to lead.
+    """A period in which one member was known to lead. Times are nanoseconds since the Unix epoch.
 
     Attributes:
         leader: The member's name.
@@ -339,7 +349,10 @@ class LeadershipSpan(Struct, frozen=True, gc=False):
 
 
 class BlindSpan(Struct, frozen=True, gc=False):
-    """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts."""
+    """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts.
+
+    Times are nanoseconds since the Unix epoch.
+    """
 
     since_ns: int
     until_ns: int | None = None
@@ -380,6 +393,8 @@ class PendingEvent(Struct, frozen=True, gc=False):
 class Rise(Struct, frozen=True, gc=False):
     """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
 
+    Times are nanoseconds since the Unix epoch.
+
     Attributes:
         term: The term of the writes; 0 if unknown.
         after_ns: The writes were applied later than this time.
@@ -394,15 +409,15 @@ class Rise(Struct, frozen=True, gc=False):
 
 
 class WriteHistory(Struct, frozen=True, gc=False):
-    """What is known about the writes of the cluster so far.
+    """What is known about the writes of the cluster so far. Times are nanoseconds since the Unix epoch.
 
     Attributes:
         highest: The highest `MemberStatus.progress` of any member, with the status that showed it first.
         rises: The last increases of `highest`, oldest first.
-        since_ns: Since when a write would have been seen.
+        since_ns: The start of the period in which the monitor would have seen every write.
         led_ns: The last time at which a leader is proved to have had a majority.
-        slowed_ns: The first time at which writes were slow lately; 0 if they were not.
-        slow_ns: The last such time, or 0.
+        slowed_ns: The start of the recent period of slow writes; 0 if there is none.
+        slow_ns: When writes were last slow in that period; 0 if there is none.
     """
 
     highest: Sourced[int] | None = None
@@ -433,7 +448,7 @@ class DataLoss(Struct, frozen=True, gc=False):
 
 
 class MemberChange(Struct, frozen=True, gc=False):
-    """A change of membership, or a restart.
+    """A change of membership, or a restart. Times are nanoseconds since the Unix epoch.
 
     Attributes:
         kind: "added", "removed", "restarted", or "dropped" from a list without the consent of a quorum.
@@ -528,7 +543,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """What messages call the servers of this cluster: "member" or "server"."""
+        """The word for a server of this cluster in texts for the user: "member" or "server"."""
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
@@ -602,7 +617,8 @@ def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
 def is_state_old(state: ClusterState, now_ns: int) -> bool:
     """Return whether the last observation, ticks included, was more than `STALE_AFTER_NS` before `now_ns`.
 
-    Such a state must not be shown as current. A state from log files (`has_hindsight`) is never old.
+    `now_ns` counts from the Unix epoch. An old state must not be shown as current. A state from log files
+    (`has_hindsight`) is never old.
     """
     return now_ns - state.now_ns > STALE_AFTER_NS and not state.has_hindsight
 

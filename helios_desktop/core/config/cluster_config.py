@@ -53,7 +53,7 @@ class ClusterConfig:
         login_path: A URL path to try before the known login paths; "" for none.
         last_username: Offered when the user signs in, if `credentials` have none.
         saved_id: The ID of the saved cluster, "" for none.
-        earlier_places: Where its history has seen the cluster, each like `Address.place`.
+        earlier_places: The cluster's addresses in its recorded history, normalized like `Address.place`.
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
         jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
         ask: Asks the user for what SSH needs; None if there is no user.
@@ -145,7 +145,10 @@ async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Cre
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
-    """Return the addresses, with TLS if there are settings for it and the scheme leaves that open, like `etcd://`."""
+    """Return the addresses, changed to https if `tls` has any setting.
+
+    Helios gateways, SSH addresses and addresses written with `http://` stay unchanged.
+    """
     return tuple(
         replace(address, scheme="https")
         if tls.is_requested and not address.is_helios and not (address.is_ssh or address.is_plain)

@@ -117,7 +117,7 @@ class SavedClusterError(Exception):
 
 
 class FileEdit(Struct, frozen=True):
-    """The whole text of the file, before and after a change."""
+    """The whole text of `profiles.toml` before and after a change, which `SavedClusters.restore` uses to undo it."""
 
     before: str
     after: str
@@ -140,7 +140,10 @@ class SavedClusters:
         return read_saved_clusters(self._read(), self.path)
 
     def get(self, name: str) -> SavedCluster | None:
-        """Find a saved cluster by its name, then by its name in any case, then by its id."""
+        """Find a saved cluster by its name, then by its name in any case, then by its id.
+
+        Returns None if there is no match. Raises `SavedClusterError` if `profiles.toml` is unreadable or invalid.
+        """
         saved_clusters = self.list()
         folded = name.casefold()
         by_name = (saved_cluster for saved_cluster in saved_clusters if saved_cluster.name == name)
@@ -149,22 +152,32 @@ class SavedClusters:
         return next(by_name, None) or next(by_case, None) or next(by_id, None)
 
     def by_id(self, saved_id: str) -> SavedCluster | None:
-        """Find a saved cluster by its id, even if it was renamed."""
+        """Return the cluster with this id, or None. Raises `SavedClusterError` if the file is unreadable or invalid."""
         return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
     def new_id(self, name: str) -> str:
-        """Return an id for a new saved cluster. Its random end keeps it from inheriting a deleted one's history."""
+        """Return an id made of a cluster's name and a random suffix, such as "orders-3fa9c1". Nothing is saved.
+
+        The suffix keeps a new cluster from inheriting the history of a deleted cluster with the same name.
+        """
         ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
         slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
         return f"{slug}-{secrets.token_hex(3)}"
 
     def save(self, saved_cluster: SavedCluster) -> None:
-        """Add a saved cluster, or replace the one with the same id. Its name must be unique."""
+        """Add a cluster to `profiles.toml`, or replace the cluster with the same id.
+
+        Raises:
+            SavedClusterError: The name is taken (ignoring case), a value is invalid, or the file cannot be changed.
+        """
         with file_lock(self.path, self._write_error):
             self._save(saved_cluster)
 
     def remove(self, saved_id: str) -> FileEdit:
-        """Remove a saved cluster and the comment above it, but not its secrets. Return the edit for `restore`."""
+        """Remove a saved cluster and the comment above it, but not its secrets. Return the edit for `restore`.
+
+        An unknown id changes nothing. Raises `SavedClusterError` if `profiles.toml` is invalid or cannot be written.
+        """
         with file_lock(self.path, self._write_error):
             self.list()  # raises an error if the file is invalid
             return self._edit(lambda text: without_table(text, _SECTION, saved_id))

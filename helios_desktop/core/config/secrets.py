@@ -59,6 +59,9 @@ class ServiceCredentials:
     """The credentials that systemd gives to a service, as a read-only keyring.
 
     The password of the saved cluster `orders` is the credential `orders.password`; its token is `orders.token`.
+
+    Args:
+        folder: systemd's credentials directory, with one file per credential.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -146,7 +149,13 @@ class Secrets:
             await self._prepare()
 
     async def get(self, saved_id: str, kind: SecretKind) -> str | None:
-        """Return a secret, or None if there is none or the keyring remains locked."""
+        """Return the password or token of the cluster whose `SavedCluster.id` is `saved_id`.
+
+        This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring.
+
+        Returns:
+            The secret; None if there is none, or the keyring fails or remains locked.
+        """
         async with self._lock:
             secret = self._memory.get((saved_id, kind))
             if secret is not None:
@@ -182,7 +191,10 @@ class Secrets:
                 self._memory[saved_id, kind] = secret
 
     async def delete(self, saved_id: str, kind: SecretKind) -> None:
-        """Delete a secret, if there is one. If that fails, `warn` is called."""
+        """Delete the password or token, if any, of the cluster whose `SavedCluster.id` is `saved_id`.
+
+        This can wait about `GIVE_UP_AFTER_S` for a locked keyring. A failure calls `warn` and raises nothing.
+        """
         async with self._lock:
             self._memory.pop((saved_id, kind), None)
             keyring = await self._prepare()
@@ -198,7 +210,10 @@ class Secrets:
                 self.warn(_NOT_DELETED.format(saved_id=saved_id))
 
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
-        """Delete all secrets of a saved cluster, and return them."""
+        """Delete all secrets of the cluster with this `SavedCluster.id`, and return those that could be read.
+
+        This can wait for the user to unlock the keyring. A failed deletion calls `warn` and raises nothing.
+        """
         removed: dict[SecretKind, str] = {}
         for kind in KINDS:
             secret = await self.get(saved_id, kind)

@@ -74,7 +74,11 @@ class SettingsFile:
             write_atomically(self.path, changed.encode())
 
     def begin(self) -> None:
-        """Create the file with an explanation of every setting, if there is none, so that an editor can open it."""
+        """Create the file with an explanation of every setting, if there is none, so that an editor can open it.
+
+        Raises:
+            SettingsError: `settings.toml` cannot be locked or written.
+        """
         with file_lock(self.path, self._permission_error):
             if not self.path.exists():
                 write_atomically(self.path, example_text(Settings, INTRODUCTION).encode())

@@ -25,7 +25,7 @@ class FileError(Exception):
 
     Args:
         path: The file.
-        reason: What is wrong, and what to do next.
+        reason: What is wrong, and what to do next, such as "no such file. Check the path."
         line: The first wrong line; None if the whole file cannot be read.
 
     Attributes:
@@ -41,7 +41,12 @@ class FileError(Exception):
 
 
 class TomlSyntaxError(ValueError):
-    """The text is not TOML. The message is a clause; `line` is the first wrong line, counted from 1."""
+    """A text is not valid TOML.
+
+    Args:
+        line: The first wrong line, counted from 1. It is also an attribute.
+        reason: The message, as a clause such as "a number is too long, or nested too deeply".
+    """
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(reason)
@@ -49,16 +54,21 @@ class TomlSyntaxError(ValueError):
 
 
 class EditError(ValueError):
-    """The text cannot be changed. The message is a clause."""
+    """A TOML text cannot be edited. The message is a clause, such as "its formatting is not supported"."""
 
 
 def config_path(name: str, folder: Path | None) -> Path:
-    """Return the path of a configuration file: in `folder`, by default the user's configuration folder."""
+    """Return the path of a file such as "settings.toml" in `folder`; None means the user's configuration folder."""
     return (folder or Path(platformdirs.user_config_dir("helios-desktop", appauthor=False))) / name
 
 
 def read_config_text(path: Path, *, must_exist: bool = False) -> str:
-    """Return the text with its line ends. A missing file is empty, unless it `must_exist`. Raises `FileError`."""
+    """Return the text of a UTF-8 file, with its line ends unchanged; "" if the file is missing.
+
+    Raises:
+        FileError: The file is unreadable, is not UTF-8, or is missing and `must_exist` is set. As root, also if another
+            user can change the file.
+    """
     try:
         path.stat()  # a missing file is not an error, even in an untrusted folder
         check_trusted(path)

@@ -57,12 +57,15 @@ def csv_header() -> str:
 
 
 def spreadsheet_time(at: datetime) -> str:
-    """Return a time in the form that spreadsheets can calculate with, which has no UTC offset."""
+    """Return a time like `2026-11-23 10:31:00.123` for spreadsheets. The zone is dropped without conversion."""
     return at.replace(tzinfo=None).isoformat(" ", "milliseconds")
 
 
 def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
-    """Return whom a row is about: its nodes, or else the server that sent its event, or else "cluster"."""
+    """Return whom a row is about: its nodes, or else the server that sent its event, or else "cluster".
+
+    `event` is the event behind the timeline row; None if the row has none, as for a note.
+    """
     server = "" if event is None or event.is_derived else subject_of(event)
     return row.nodes or (server or "cluster",)
 

@@ -32,6 +32,8 @@ def json_line(value: object) -> str:
 def row_record(row: Row, event: Event | None) -> dict[str, object]:
     """Return a row as a JSON object, with the keys of `event_record` and with `kind`.
 
+    `event` is the event behind the timeline row; None if the row has none, as for a note.
+
     `received_at` is when it happened or began. These keys are optional: `nodes`, if it is about several; `duration`,
     as the window shows it; `duration_s`, how long it lasted at least; and `ongoing`, which is true if it was not over.
     """
@@ -75,7 +77,10 @@ def _record(row: Row, event: Event | None) -> dict[str, object]:
 
 
 def is_derived(row: Row, event: Event | None) -> bool:
-    """Return whether the row was inferred: no server sent it, and no user wrote it."""
+    """Return whether the row was inferred: no server sent it, and no user wrote it.
+
+    `event` is the event behind the timeline row; None if the row has none, as for a note.
+    """
     return row.note is None if event is None else event.is_derived
 
 

@@ -92,13 +92,21 @@ def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list
 
 
 def read_header(source: EventSource, request: ExportRequest) -> str:
-    """Return the lines above those of `first_lines`. Call it in a thread. Raises `ExportError`."""
+    """Return the header of a CSV or Markdown export; "" for other formats. It blocks, so call it in a thread.
+
+    Raises:
+        ExportError: The source cannot be read, or a regular expression is invalid or too slow.
+    """
     with _open_source(source, request.query) as reader:
         return request.format.header(read_meta(reader, exported_at_ns=request.exported_at_ns), request.zone)
 
 
 def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
-    """Return how many rows each query selects. Call it in a thread. Raises `ExportError`."""
+    """Open the source and return each query's number of rows, in order. It blocks, so call it in a thread.
+
+    Raises:
+        ExportError: The source cannot be read, or a regular expression is invalid or too slow.
+    """
     with _open_source(source, Query()) as reader:
         return list(map(reader.count, queries))
 

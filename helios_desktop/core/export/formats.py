@@ -42,7 +42,11 @@ _decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_pa
 
 
 def frame_line(observation: Observation) -> str:
-    """Return an observation as a JSON line with its original text. `source` and `status` are as in `Observation`."""
+    """Return an observation as one line of JSON, with a newline.
+
+    The keys are `received_at` (RFC 3339), `reported_by`, `connection` (its number), `kind`, `text` (unchanged),
+    `source` (a REST request, or a log's `file:line`) and `status` (HTTP). The last two are null if they do not apply.
+    """
     is_rest = observation.kind is Kind.REST
     record = {
         "received_at": format_timestamp(observation.received_ns),

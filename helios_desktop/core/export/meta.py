@@ -162,7 +162,7 @@ def meta_record(
     Args:
         meta: The result of `read_meta`.
         counted: The counts and the time range of what is exported.
-        file_format: The value of the key `format`.
+        file_format: A `Format` value such as "events" or "frames", which is written under the key `format`.
         has_events: False if observations were counted instead of events.
     """
     total, parts = ("events", "by_type") if has_events else ("observations", "by_kind")

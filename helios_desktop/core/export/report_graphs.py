@@ -55,7 +55,7 @@ Range = tuple[int, int]
 
 
 def percent(at_ns: int, span: Range) -> float:
-    """Return the position of a time within `span` (start and end in nanoseconds), limited to 0 to 100."""
+    """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100. Times are epoch nanoseconds."""
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
 
@@ -67,7 +67,10 @@ class AxisLabel(NamedTuple):
 
 
 def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
-    """Return the labels of the time axis, at round times of the report's zone."""
+    """Return the labels of the time axis, at round times of the report's zone.
+
+    `span` is the start and the end of the axis, in nanoseconds since the epoch. `clock` supplies the zone.
+    """
     since_s, until_s = span[0] / NS, span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
     found = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
@@ -167,7 +170,7 @@ class Curve:
 
     @property
     def columns(self) -> list[int]:
-        """The columns that have a value."""
+        """The indices of the columns (equal slices of the time range) that have at least one sample, ascending."""
         return list(map(int, np.flatnonzero(np.isfinite(self.low))))
 
     def add(self, times_s: Array, values: Array, breaks_s: Array) -> None:

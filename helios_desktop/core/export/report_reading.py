@@ -52,7 +52,15 @@ class RecordedRange:
     summary: RangeSummary
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
-        """Read the samples of this range from the file, and add them to each of `curves`. `job` can cancel the call."""
+        """Read the samples of this range from the file. It blocks; call it within the `with` block of `read_range`.
+
+        Args:
+            curves: The collectors to which the samples are added.
+            job: Receives the progress, and can cancel the reading.
+
+        Raises:
+            ExportCancelled: The job was cancelled.
+        """
         blocks = [numbered for run in recorded_runs(self.reader, *self.span) for numbered in enumerate(run.blocks)]
         for done, (place_in_run, block) in enumerate(blocks, 1):
             series, _is_reduced = series_of(reversed(block()))

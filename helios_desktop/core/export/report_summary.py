@@ -63,7 +63,7 @@ class ReportedIncident(NamedTuple):
 
     @property
     def end_ns(self) -> int:
-        """When the incident was over, or was last observed."""
+        """When the incident was over, or was last observed, in nanoseconds since the epoch."""
         return self.incident.until_ns or self.row.last_ns
 
     @property
@@ -110,7 +110,12 @@ class RangeSummary:
 
 
 def summarize_range(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
-    """Group the events of `sessions` (oldest first) by incident. `missing` is passed on, and no file is read."""
+    """Return the summary of a time range, with its events grouped into incidents. No file is read.
+
+    Args:
+        sessions: The unbroken parts of the recording in the range, oldest first.
+        missing: The periods that were not recorded, which become `RangeSummary.missing`.
+    """
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:
         later = final_rows(session.end)

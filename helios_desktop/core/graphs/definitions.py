@@ -133,7 +133,7 @@ class GraphDefinition:
         lines: Selects the lines, given the keys of the known series and the state.
         explanation: Sentences about what the values mean.
         caption: The text above the graph.
-        highest: What the gutter calls the highest of several lines; "" for the name of that line.
+        highest: The label for the highest of several lines, such as "slowest follower"; "" for that line's name.
         topic: The subscription that the graph needs, if any.
         note: Returns an addition to a line's value, or "", given its samples and a time in seconds since the epoch.
         placeholder: Returns why the graph is empty although the cluster is connected.
@@ -168,7 +168,7 @@ class GraphDefinition:
 
     @property
     def threshold_text(self) -> str:
-        """The label of the limit, such as `slow above 128 ms`."""
+        """The label of `threshold`, above which values are drawn as a warning, such as `slow above 128 ms`."""
         return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.threshold)}"
 
     def axis(self, values: Array, usual: float) -> AxisRange:
@@ -401,7 +401,10 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
 
 def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return a graph per kind of RPC whose latency comes without percentiles, AppendEntries first."""
+    """Return a latency graph per kind of RPC that has average, minimum and maximum instead of percentiles.
+
+    `keys` are the keys of all known series. AppendEntries comes first. All returned graphs have the key `LATENCY`.
+    """
     return [
         GraphDefinition(
             LATENCY,
@@ -433,7 +436,12 @@ def _range_lines(rpc: str, keys: Collection[SeriesKey], state: ClusterState) -> 
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:
-    """Return a graph per custom metric, explained by its `help`. The mean of a histogram replaces its count."""
+    """Return a graph per custom metric. A histogram gets a graph of its mean, and none of its count.
+
+    Args:
+        keys: The keys of all known series. Keys that do not belong to custom metrics are ignored.
+        state: Supplies each metric's `help` text, which becomes the graph's explanation.
+    """
     reports = (observer.report.metrics for observer in state.observers.values())
     metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
     found = dict.fromkeys((key.kind, key.name) for key in _keys(keys, *METRIC_KINDS))

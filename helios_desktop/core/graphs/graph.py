@@ -52,7 +52,8 @@ class IncidentFocus(NamedTuple):
     """What the graphs show of one incident. Times are in epoch nanoseconds.
 
     Attributes:
-        incident: The incident. The lanes of its members show its cause, and the gutter the extreme during its time.
+        incident: The incident. Its cause is marked in the lanes of the affected members, and each graph reports its
+            worst value during the incident.
         range_ns: Start and end of the range to show; None for the user's range, which follows the present.
         keys: The keys of the graphs, from cause to effect. Graphs that the source does not have are left out.
         marks_ns: The times that get the numbers 1, 2, …
@@ -77,7 +78,7 @@ class VisibleData(NamedTuple):
         pointed_ns: The time under the pointer, if any.
         node: Hide the lines of all other members; None to show all.
         blind_ns: Since when no server has reported anything; None if a server reports.
-        affected: The members of the focused incident. Their lines supply the extreme, which names no other member.
+        affected: The members of the focused incident. Their lines take precedence for the extreme value.
         placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
     """
 
@@ -216,8 +217,8 @@ class GraphRow:
         """Set `reading` and `current` for a position of the pointer.
 
         Args:
-            pointed_ns: The time under the pointer. With None, the reading is the extreme of the focused time, or else
-                the latest value.
+            pointed_ns: The time under the pointer, in epoch nanoseconds. With None, the reading is the extreme of
+                `data.focus_s` if that range is set, or else the latest value.
         """
         if pointed_ns is None:
             self._points = {line.line.name: line.last for line in self.lines if not line.has_ended}
@@ -404,10 +405,13 @@ class GraphRow:
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
 
     def extreme(self) -> GraphReading | None:
-        """Return the extreme value of the focused time, and what is usual for its line outside of that time.
+        """Return the peak within `data.focus_s`, the range of an incident or of the user's selection.
+
+        For a graph that `is_low_bad`, return the lowest value. The reading also has the line's usual value outside of
+        that range.
 
         Returns:
-            None if no time is focused, or no line has a sample in that time.
+            None if no range is focused, or no line has a sample in that range.
         """
         if self.data.focus_s is None:
             return None

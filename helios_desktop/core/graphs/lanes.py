@@ -74,7 +74,7 @@ def member_lanes(
     Args:
         periods: The data, oldest first.
         leads: The result of `leader_lane`. A leader's role counts as unknown while these name another leader, or none.
-        since_ns: Parts that are over by this time are left out.
+        since_ns: Parts that are over by this time, in epoch nanoseconds, are left out.
 
     Returns:
         The parts of each lane, oldest first, by node in the order of the names.

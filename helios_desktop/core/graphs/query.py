@@ -68,7 +68,7 @@ def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Perio
 
     Args:
         source: The monitor or replay. The period shares its series, and does not copy them.
-        since_ns: The start of the period, such as the result of `start_of`.
+        since_ns: The start of the period in epoch nanoseconds, such as the result of `start_of`.
         now_ns: The end of the period.
     """
     state, log = source.state, source.log
@@ -104,7 +104,7 @@ def combined(recorded: Sequence[Period], memory: Period, *, is_replay: bool) -> 
 
 
 class RecordedRun(NamedTuple):
-    """The part of a run that is in a time range.
+    """The part of a run (one monitoring session in a journal) that is in a time range.
 
     Attributes:
         run: The whole run.
@@ -233,7 +233,8 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation |
     Args:
         state: The state at the time of the sample.
         key: The series of the sample.
-        at_ns: The time of the sample. The message can be older, because a value is valid until the next message.
+        at_ns: The time of the sample, in epoch nanoseconds. The message can be older, because a value is valid until
+            the next message.
     """
     found: list[tuple[bool, bool, Observation]] = []
     for observer in state.observers.values():

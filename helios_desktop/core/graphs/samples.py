@@ -166,12 +166,15 @@ def extents(line: Polyline, left: float, right: float) -> Array:
 
 
 def evenly_spread(values: Array) -> Array:
-    """Return every n-th value, at most 20 000, to estimate a median. A whole week would make the window pause."""
+    """Return a view of every n-th value, with n chosen so that at most 20 000 remain, to estimate a median quickly."""
     return values[:: 1 + len(values) // _ENOUGH]
 
 
 def median(values: Array) -> float:
-    """Return the middle one of at least one value. `np.median` imports `numpy.ma`, which delays the first picture."""
+    """Return the median of a non-empty array; for an even count, the higher of the two middle values.
+
+    From 20 000 values on, the result is an estimate. `np.median` is avoided because its import of `numpy.ma` is slow.
+    """
     values = evenly_spread(values)
     return float(np.partition(values, len(values) // 2)[len(values) // 2])
 

@@ -41,7 +41,13 @@ Floats = npt.NDArray[np.float64]
 
 
 class TimeScale(NamedTuple):
-    """Maps the times from `since_ns` to `until_ns` to `width_px` pixels. `since_ns` is before `until_ns`."""
+    """Maps the visible time range to horizontal pixels.
+
+    Attributes:
+        since_ns: The time at the left edge, in epoch nanoseconds.
+        until_ns: The time at the right edge, which must be later.
+        width_px: The distance between the edges.
+    """
 
     since_ns: int
     until_ns: int
@@ -53,15 +59,15 @@ class TimeScale(NamedTuple):
         return self.until_ns - self.since_ns
 
     def x_of(self, at_ns: int) -> float:
-        """Return the position of a time in pixels from the left edge. It can be outside of the visible range."""
+        """Return the position of `at_ns` (epoch nanoseconds) in pixels from the left edge. It can be out of view."""
         return (at_ns - self.since_ns) / self.span_ns * self.width_px
 
     def clip(self, at_ns: int) -> float:
-        """Return the position of a time in pixels, limited to the range from 0 to `width_px`."""
+        """Return the position of `at_ns` (epoch nanoseconds) in pixels, limited to the range from 0 to `width_px`."""
         return min(max(0.0, self.x_of(at_ns)), float(self.width_px))
 
     def at(self, x: float) -> int:
-        """Return the time in nanoseconds at `x` pixels from the left edge, limited to the visible range."""
+        """Return the time in epoch nanoseconds at `x` pixels from the left edge, limited to the visible range."""
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
 
@@ -109,7 +115,8 @@ def axis_title(scale: TimeScale, style: TimeStyle, present_ns: int) -> str:
     Args:
         scale: The visible range.
         style: The time format of the window.
-        present_ns: The current time. The title names the day if the range is within one day that is not today.
+        present_ns: The current time, in epoch nanoseconds. The title names the day if the range is within one day
+            that is not today.
     """
     zone = zone_label(style, scale.until_ns)
     if zone != zone_label(style, scale.since_ns):

@@ -27,7 +27,7 @@ class RunPart(NamedTuple):
 
     @property
     def length_ns(self) -> int:
-        """How long the span was recorded."""
+        """The duration of this part of the run, in nanoseconds."""
         return max(0, self.end_ns - self.begin_ns)
 
 
@@ -36,7 +36,7 @@ def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
 
     Args:
         spans: The spans in the order of their recording.
-        now_ns: The time by the system's clock.
+        now_ns: The time by the system's clock, in epoch nanoseconds. It may be wrong.
 
     Returns:
         `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
@@ -53,12 +53,12 @@ def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
 def count_expired(spans: Sequence[RunPart], now_ns: int, age_s: float) -> int:
     """Return how many spans at the start of the list are too old to keep.
 
-    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an hour
-    of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
+    A span never expires before an earlier one. A span dated in the future expires when a later span does. If such spans
+    add up to an hour, their date may be correct, so they stay until `age_s` has been recorded after them.
 
     Args:
         spans: The spans in the order of their recording.
-        now_ns: The time by the system's clock, which may be wrong.
+        now_ns: The time by the system's clock, in epoch nanoseconds. It may be wrong.
         age_s: The maximum age.
     """
     estimates = estimate_now(spans, now_ns)

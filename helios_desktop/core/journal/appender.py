@@ -146,15 +146,15 @@ class JournalAppender:
         self._queue.put_run(run, checkpoint)
 
     def describe(self, about: Mapping[str, str]) -> None:
-        """Save facts about the cluster, like `RunInfo.about`. They replace those with the same keys."""
+        """Queue entries for the table `meta`, such as `{"cluster": "prod"}`. They replace those with the same keys."""
         self._queue.put_edit(Describe(about))
 
     def put_note(self, note: Note) -> None:
-        """Save a note. It replaces the note with the same id."""
+        """Queue a note for saving, without waiting for the disk. It replaces the note with the same id."""
         self._queue.put_edit(PutNote(note))
 
     def remove_note(self, note_id: int) -> None:
-        """Delete a note."""
+        """Queue the deletion of the note with this `Note.id`, without waiting for the disk."""
         self._queue.put_edit(RemoveNote(note_id))
 
     def set_overloaded(self, *, is_overloaded: bool) -> None:
@@ -162,7 +162,10 @@ class JournalAppender:
         self._writer_thread.interval_s = _OVERLOADED_INTERVAL_S if is_overloaded else BATCH_INTERVAL_S
 
     async def flush(self) -> None:
-        """Wait until everything that was recorded so far is on the disk, unless it cannot be written now."""
+        """Wait, without a timeout, until all observations queued so far are on the disk.
+
+        If the journal cannot be written, this returns early and raises nothing. Check `status.is_recording`.
+        """
         end = self._queue.written + self._queue.waiting
         self._queue.wake()
         while self._queue.written < end and self.status.is_recording:  # noqa: ASYNC110 - another thread writes

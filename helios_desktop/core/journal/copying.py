@@ -73,7 +73,7 @@ class TimeSlice:
 
     @property
     def clock_change_ns(self) -> int | None:
-        """By how much the clock was set before the slice, if its run began because of that."""
+        """The clock correction that began the run (positive: forward); None unless the slice starts such a run."""
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 
@@ -197,7 +197,7 @@ def insert_part(
         reader: The source.
         connection: The journal with the gap.
         part: What to insert. Its shifts are computed here.
-        gap_since_ns: The start of the gap, which identifies it.
+        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap, in epoch nanoseconds.
         join: None to give the part a run of its own. To join the part to the run after the gap, a function that splits
             the encoded samples of that run's first checkpoint. It returns the first checkpoints of the part with the
             samples that belong there, and the remaining samples.

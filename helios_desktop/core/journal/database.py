@@ -72,7 +72,12 @@ class GuardedConnection(sqlite3.Connection):
         self.set_progress_handler(self._must_end, _CHECK_STEPS)
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
-        """Execute a statement. Raises `DamagedError` if a stored number leads to one that is too large for SQLite."""
+        """Execute a statement within the limits of `guard`, and return its cursor.
+
+        Raises:
+            DamagedError: An integer parameter exceeds 64 bits. It is assumed to come from a damaged file.
+            sqlite3.Error: The statement failed or took too many steps, or the current job was cancelled.
+        """
         check_cancelled()
         self._steps = 0
         try:
@@ -134,7 +139,12 @@ def open_journal(path: Path) -> sqlite3.Connection:
 
 
 def create_recording(path: Path) -> GuardedConnection:
-    """Create a recording for writing. Once closed, it is a single file. `path` must not exist."""
+    """Create a recording with empty tables, and return a writable connection, which the caller must close.
+
+    Raises:
+        OSError: `path` already exists, or cannot be created.
+        sqlite3.Error: The file cannot be written, or SQLite lacks a required feature.
+    """
     _check_sqlite()
     path = resolve_output(path)
     path.touch(0o600, exist_ok=False)

@@ -8,7 +8,10 @@ from helios_desktop.core.system.root import UntrustedError
 
 
 class SchemaError(Exception):
-    """The file belongs to another program or version. The message is a clause that does not name the file."""
+    """The file belongs to another program or version.
+
+    The message is a clause without the file's name, such as "it is a database of another program".
+    """
 
 
 class EarlierFormatError(SchemaError):
@@ -48,7 +51,7 @@ _DAMAGE: Final = frozenset(
 
 
 class DamagedError(Exception):
-    """The file is damaged. The message is a clause that does not name the file."""
+    """The file is damaged. The message is a clause without the file's name, such as "a table is missing"."""
 
 
 class SeparateWalError(OSError):
@@ -64,7 +67,11 @@ def wrong_type_error() -> DamagedError:
 
 
 class LowDiskSpaceError(OSError):
-    """The free disk space is below the limit. The message is a clause."""
+    """The journal's disk has less free space than `RetentionLimits.free_bytes`. The `errno` is `ENOSPC`.
+
+    Args:
+        clause: The reason for the user, such as "less than 1 GB free". It becomes `strerror`.
+    """
 
     def __init__(self, clause: str) -> None:
         super().__init__(errno.ENOSPC, clause)

@@ -49,7 +49,19 @@ _decode: Final = msgspec.json.Decoder(_Details).decode
 
 
 class JournalRow(Struct, frozen=True, gc=False):
-    """The summary of a stored event, without its body. `id` is the event's number, `seq` its observation's number."""
+    """A stored event as the timeline lists it, without its body.
+
+    Attributes:
+        id: The event's number.
+        at_ns: The event's time, in epoch nanoseconds.
+        type: The event's type, such as "snapshot".
+        node: The node that the event is about.
+        observer: The name of the connection that reported the event.
+        severity: The severity of the event's type.
+        is_derived: The monitor inferred the event instead of receiving it.
+        summary: The text for the timeline.
+        seq: The number of the observation that reported the event.
+    """
 
     id: int
     at_ns: int

@@ -49,7 +49,11 @@ _MAGIC: Final = b"SQLite format 3\x00"
 
 
 class RecordingError(Exception):
-    """One or two whole sentences for the user: which file, what is wrong, what to do."""
+    """A recording or journal cannot be read or written.
+
+    The message tells the user which file, what is wrong and what to do, such as "a.helios not found. Check whether it
+    was moved or renamed."
+    """
 
 
 class NothingRecordedError(RecordingError):
@@ -78,7 +82,7 @@ def open_reader(path: Path) -> JournalReader:
 
 
 def is_database(path: Path) -> bool:
-    """Return whether a file begins like a recording or a journal. A pipe is not read."""
+    """Return whether `path` is a regular file with an SQLite header, like a recording; False if it is unreadable."""
     with suppress(OSError, ValueError):
         if path.is_file():
             with path.open("rb") as file:
@@ -92,7 +96,7 @@ def check_recording(path: Path) -> None:
 
 
 def recovery_advice(path: Path) -> str:
-    """Return the next step for a damaged file. `docs/how-to/incident.md` has the details."""
+    """Return a sentence for the user with the `sqlite3` command that recovers data from the damaged file."""
     return f"To save what can still be read: {join_command(['sqlite3', str(path), '.recover'])}"
 
 
@@ -127,7 +131,13 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
 
 @contextmanager
 def reading(path: Path) -> Iterator[None]:
-    """Within this context, errors from damage are raised as `RecordingError` for this file. Others are not changed."""
+    """Return a context that converts errors caused by damaged contents to `RecordingError`. It opens nothing.
+
+    Any `ValueError`, `TypeError` or `OverflowError` counts as damage. Other errors, such as a full disk, pass through.
+
+    Args:
+        path: The file that the block reads, to name in the message.
+    """
     try:
         yield
     except FAILURES as error:

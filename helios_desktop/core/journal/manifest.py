@@ -63,7 +63,7 @@ class Manifest(Struct, frozen=True):
         environment: The name of the environment; "" if unknown.
         sources: The addresses of the gateways, without secrets.
         observers: The names of the gateways that reported something.
-        first_ns: When the first observation was received; None if there are no observations.
+        first_ns: When the first observation was received, in epoch nanoseconds; None if there are no observations.
         last_ns: When the last observation was received; None if there are no observations.
         observations: The number of observations.
         events: The number of events, including periodic messages.
@@ -159,7 +159,7 @@ class GapCoverage:
         self._latest_ends_ns = list(accumulate((gap.until_ns for gap in ordered), max))
 
     def covers(self, since_ns: int, until_ns: int) -> bool:
-        """Return whether one gap contains the whole period."""
+        """Return whether a single gap contains the whole period [since_ns, until_ns], in epoch nanoseconds."""
         begun = bisect_right(self._starts_ns, since_ns)
         return begun > 0 and until_ns <= self._latest_ends_ns[begun - 1]
 

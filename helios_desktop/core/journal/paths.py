@@ -40,7 +40,7 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
 
 
 def is_set_aside(path: Path) -> bool:
-    """Return whether a file has got its name from `set_aside`. No other journal has a capital letter in its name."""
+    """Return whether the file name has the timestamp that `set_aside` adds to a journal that cannot be continued."""
     return re.search(r"-\d{8}T\d{6}", path.stem) is not None
 
 

@@ -58,8 +58,8 @@ class RunRow:
         first_seq: The number of the first observation, which retention may have deleted.
         first_event: The number of the first event.
         program: The version of the program that recorded the run.
-        fold: The version of the fold that derived its events.
-        clock_change_ns: By how much the clock was set, if the run began because of that.
+        fold: The `FOLD_VERSION` of the rules that derived its events.
+        clock_change_ns: The clock correction that began the run (positive: forward); None if there was none.
     """
 
     id: int
@@ -154,7 +154,7 @@ class JournalReader:
                 self._connection.rollback()
 
     def select(self, sql: str, *values: object) -> list[Any]:
-        """Return all rows of a query. The types of their values are not checked."""
+        """Run trusted SQL with `values` for its `?` placeholders, and return all rows, without checking their types."""
         return self._connection.execute(sql, values).fetchall()
 
     # Chunks
@@ -390,7 +390,7 @@ class JournalReader:
         return [SampleRow(inflate(samples), bool(is_after_hole)) for samples, is_after_hole in reversed(rows)]
 
     def span_ns(self) -> tuple[int, int] | None:
-        """Return when the oldest and the last observation were received, None if there are none.
+        """Return when the oldest and the last observation were received, in epoch nanoseconds; None if there are none.
 
         The oldest one is the first of some run, not always of the first run: the clock may have been set back.
         """

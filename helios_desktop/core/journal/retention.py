@@ -128,9 +128,15 @@ class Retention:
         _kept_bytes.pop(self._path, None)
 
     def check_free_space(self, connection: sqlite3.Connection) -> None:
-        """Raise `LowDiskSpaceError` if the free disk space is below the limit, and deleting old data would not help.
+        """Check that the disk has room for the journal. The free space is measured at most every few seconds.
 
-        Checks the disk every few seconds. Raises OSError if the folder is missing, and `sqlite3.Error`.
+        Args:
+            connection: The open journal, to find out how much could be deleted.
+
+        Raises:
+            LowDiskSpaceError: Less than `RetentionLimits.free_bytes` is free, and deleting old data would not help.
+            OSError: The folder is missing.
+            sqlite3.Error: The journal cannot be read.
         """
         now_ns = self._now_ns()
         if self._checked_ns is None or not 0 <= now_ns - self._checked_ns < DISK_CHECK_INTERVAL_NS:
@@ -250,7 +256,11 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
 
 
 def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
-    """Return when the last observation of a segment was received, or when the segment began if it has none."""
+    """Return when a segment's data ends, in epoch nanoseconds. `connection` is the segment's journal.
+
+    This is `segment.end_ns`, unless the segment ends a run. Then it is the time of the last observation, or
+    `segment.begin_ns` if there is none.
+    """
     if not segment.ends_run:
         return segment.end_ns
     found = connection.execute(

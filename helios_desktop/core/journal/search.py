@@ -57,7 +57,13 @@ EventHead = tuple[int, int, str, int, str, str]
 
 @dataclass(frozen=True)
 class RecordingCounts:
-    """Number of events by type (or observations by kind), and the time of the first and the last one."""
+    """How many events or observations of a recording match a filter.
+
+    Attributes:
+        by_type: The number of events by type, or of observations by kind.
+        first_ns: The time of the first match, in epoch nanoseconds; None if there is none, or in a subtotal.
+        last_ns: The time of the last match; None in the same cases.
+    """
 
     by_type: Mapping[str, int]
     first_ns: int | None

@@ -69,7 +69,7 @@ class NewRun:
     """Ends the run and begins another one with the checkpoint that follows.
 
     Attributes:
-        ended_ns: The end of the old run, by the old clock if the clock was set.
+        ended_ns: The end of the old run in epoch nanoseconds, by the old clock if the clock was set.
         started_ns: The start of the new run, by the new clock.
         first_event: The number of the new run's first event.
         history_since_ns: If a gateway recorded what happened before `started_ns`, the earliest time to fetch from it.
@@ -85,7 +85,7 @@ class NewRun:
 
 @dataclass(frozen=True)
 class Describe:
-    """Facts for `meta` that replace the known ones."""
+    """An item for `Writer.write` that adds or replaces entries of the table `meta`, such as `{"cluster": "prod"}`."""
 
     about: Mapping[str, str]
 
@@ -97,6 +97,9 @@ class Writer:
     """Appends to an open file. All calls belong to one thread. Each is a transaction and may raise `sqlite3.Error`.
 
     After an error, the writer can still be used: nothing of the failed call was written.
+
+    Args:
+        connection: From `open_journal` or `create_recording`. The caller closes it.
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
@@ -135,9 +138,10 @@ class Writer:
             started_ns: The start, in nanoseconds since the epoch.
             first_event: The number of the first event, above `last_event`.
             program: The version of this program.
-            fold: The version of the fold that derives the events.
+            fold: The `FOLD_VERSION` of the rules that derive the events.
             first_seq: The number of the first observation, above `last_seq`; None for the next number.
-            unended: If the previous run was killed, the reason of the gap after its last observation; "" for no gap.
+            unended: If the previous run was killed, the reason of the gap after its last observation, such as "the
+                program ended before everything was written"; "" for no gap.
         """
         first_seq = self._last_seq + 1 if first_seq is None else first_seq
         with self._connection:
@@ -154,7 +158,7 @@ class Writer:
         """Continue the last run after the file was opened again.
 
         Args:
-            started_ns: When the caller's run began.
+            started_ns: When the caller's run began, in epoch nanoseconds.
             last_seq: The number of the last observation that the caller wrote.
 
         Returns:

@@ -69,9 +69,13 @@ def _queued_bytes(recorded: RecordedObservation) -> int:
 
 
 class WriteQueue:
-    """A queue with a memory limit. The loop calls `put…` and `close_gap`, the thread `wait`, `pop` and `mark_written`.
+    """Passes items from the event loop to the thread that writes a journal.
 
-    If it is full, new observations are counted and dropped. A `RecordingGap` then precedes the next one that fits.
+    The loop calls `put…` and `close_gap`. The thread calls `wait`, `pop` and `mark_written`.
+
+    Args:
+        max_bytes: The memory limit for unwritten items. Further observations are counted and dropped, and a
+            `RecordingGap` precedes the next observation that fits.
     """
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:
@@ -105,7 +109,7 @@ class WriteQueue:
 
     @property
     def put_bytes(self) -> int:
-        """The total size of all observations and checkpoints ever counted towards the limit. It never decreases."""
+        """The total size of all observations and checkpoints ever counted towards `max_bytes`. It never decreases."""
         return self._put_bytes
 
     @property
@@ -133,18 +137,18 @@ class WriteQueue:
             self._announce()
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """Add a checkpoint. It counts towards the limit, but is never dropped."""
+        """Queue a checkpoint. It counts towards the queue's `max_bytes`, but is never dropped."""
         size = len(checkpoint.state) + len(checkpoint.samples)
         self._put_bytes += size
         self._batches.append(_Batch((checkpoint,), size=size))
 
     def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Add a new run with its first checkpoint. They do not count towards the limit."""
+        """Queue a new run with its first checkpoint. They do not count towards the queue's `max_bytes`."""
         self.close_gap()  # the gap ends by the old clock
         self._batches.append(_Batch((run, checkpoint)))
 
     def put_edit(self, item: PutNote | RemoveNote | Describe) -> None:
-        """Add a change of a note or of the description. It does not count towards the limit."""
+        """Queue a change of a note or of the table `meta`. It does not count towards the queue's `max_bytes`."""
         self._batches.append(_Batch((item,)))
         self._announce()
 
@@ -205,7 +209,13 @@ class WriteQueue:
 
 
 class Opening(Enum):
-    """The result of opening a journal for writing."""
+    """The result of opening a journal for writing.
+
+    Attributes:
+        RECORDING: The journal is open.
+        BUSY: Another process is recording into the journal. The writer gives up.
+        FAILED: The journal cannot be written now; see `RecordingStatus.problem`. The writer tries again.
+    """
 
     RECORDING = auto()
     BUSY = auto()  # another process records this cluster
@@ -221,7 +231,7 @@ class RecordingStatus:
         problem: Why nothing can be written now, as a clause like “disk full”; "" if there is no problem.
         set_aside: The new path of a file that could not be continued, if there was one.
         last_event: Events up to this number are on the disk.
-        until_ns: When the last written observation was received; None before the first.
+        until_ns: When the last written observation was received, in epoch nanoseconds; None before the first.
         size_bytes: The size of the file and its write-ahead log.
         started_ns: When the current run began.
         had_earlier_format: The `set_aside` file has an earlier format. Otherwise it is damaged.

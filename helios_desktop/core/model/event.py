@@ -231,7 +231,7 @@ class NodeReach(Struct, frozen=True, gc=False):
 
 
 class NodeRestarted(Struct, frozen=True, gc=False):
-    """`node_restarted`: the uptime of the process went back."""
+    """The body of a `node_restarted` event: a node's uptime fell from `old_uptime_ns` to `new_uptime_ns`."""
 
     node_id: str
     old_uptime_ns: int
@@ -252,7 +252,10 @@ class NodeRestarted(Struct, frozen=True, gc=False):
 
 
 class NodeCrashed(Struct, frozen=True, gc=False):
-    """`node_crashed`: the gateway counts one more crash, which it found when the process started again."""
+    """`node_crashed`: the gateway counts one more crash, which it found when the process started again.
+
+    `old_crashes` and `new_crashes` are the node's total number of crashes before and after.
+    """
 
     node_id: str
     old_crashes: int
@@ -330,7 +333,10 @@ class LatencyRise(Struct, frozen=True, gc=False):
 
 
 class MonitorSuspended(Struct, frozen=True, gc=False):
-    """`monitor_suspended`: ticks are missing, because this machine was asleep or the program was frozen."""
+    """The body of a `monitor_suspended` event: this machine was asleep, or the program was frozen.
+
+    Nothing was observed from `since_ns` to `until_ns`, both in nanoseconds since the epoch.
+    """
 
     since_ns: int
     until_ns: int
@@ -421,7 +427,7 @@ _encode: Final = msgspec.json.Encoder().encode
 
 
 class StoredFact(Struct, frozen=True, gc=False):
-    """The body of an event as it is stored: the name of its type, and its JSON."""
+    """An event's body as `store_fact` encodes it: its class name (`type`, such as `Gap`) and its JSON (`body`)."""
 
     type: str
     body: msgspec.Raw

@@ -22,7 +22,7 @@ _Group = tuple[str, bool]
 
 
 def metric_bytes(name: str, metric: Metric) -> int:
-    """Return about how much memory a metric uses."""
+    """Estimate the memory that a custom metric and its `name` use, in bytes."""
     size = _METRIC_BYTES + len(name) + len(metric.type) + len(metric.help)
     size += len(metric.name or "") + len(metric.created_at or "") + len(metric.updated_at or "")
     if metric.labels:
@@ -47,7 +47,7 @@ def event_bytes(event: Event) -> int:
 
 
 class KeptEvents:
-    """Events by their numbers, within `max_bytes`.
+    """Keeps events by their numbers in the event log, within `max_bytes` of memory as estimated by `event_bytes`.
 
     To make room, the type that uses the most memory loses its oldest event, and large events count as a type of their
     own. So a flood displaces only itself, and rare events stay.
@@ -76,7 +76,10 @@ class KeptEvents:
         return None if found is None else found[0]
 
     def put(self, number: int, event: Event) -> None:
-        """Add or replace an event. One that is larger than the budget is dropped at once."""
+        """Store an event under its `number` in the event log, replacing any event with that number.
+
+        Events are then dropped until the rest fits in the constructor's `max_bytes`. This can drop the new event too.
+        """
         self.pop(number)
         size = event_bytes(event)
         group = event.type if event.type in EVENT_TYPES else "", size > _LARGE_BYTES

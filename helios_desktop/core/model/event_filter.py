@@ -81,7 +81,7 @@ class EventFilter(Struct, frozen=True):
         )
 
     def matches_time(self, at_ns: int) -> bool:
-        """Return whether this time is in the time range."""
+        """Return whether `since_ns <= at_ns < until_ns`, in nanoseconds since the epoch. A limit of None is open."""
         return (self.since_ns is None or at_ns >= self.since_ns) and (self.until_ns is None or at_ns < self.until_ns)
 
 
@@ -109,7 +109,11 @@ def matches_as_prefix(token: str) -> bool:
 
 
 def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
-    """Return the phrase, and the names of the event types that have it as a synonym: `quorum` finds `leader_lost`."""
+    """Return the alternatives for a search word: the word itself, and the event types that have it as a synonym.
+
+    `phrase` and each alternative are tuples of lower-case tokens, as from `phrases`. For example, the alternatives for
+    `("quorum",)` include `("leader", "lost")`.
+    """
     if len(phrase) > 1:
         return (phrase,)
     types = types_by_synonym(phrase[0], is_prefix=matches_as_prefix(phrase[0]))

@@ -155,7 +155,7 @@ def rough_age_text(duration_ns: float) -> str:
 
 
 def length_text(since_ns: int, until_ns: int) -> str:
-    """Return the length of a period, like `3 min 5 s`, or below a second like `40 ms`.
+    """Return the length of a period given in epoch nanoseconds, like `3 min 5 s`, or below a second like `40 ms`.
 
     From one second on, both ends are truncated to whole seconds first, so that the length agrees with the times shown.
     """
@@ -212,7 +212,10 @@ def zone_of(zone: Zone) -> tzinfo | None:
 
 
 def moment(at_ns: int, zone: Zone) -> datetime:
-    """Return an aware `datetime`, truncated to microseconds."""
+    """Return an aware `datetime`, truncated to microseconds.
+
+    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     at = datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)
     try:
         return at.astimezone(zone_of(zone))
@@ -221,23 +224,32 @@ def moment(at_ns: int, zone: Zone) -> datetime:
 
 
 def zone_label(zone: Zone, at_ns: int) -> str:
-    """Return the label beside a time: `UTC`, `UTC+02:00`, or `ago` for relative times."""
+    """Return the label beside a time: `UTC`, `UTC+02:00`, or `ago` for relative times.
+
+    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     return "ago" if zone is TimeStyle.RELATIVE else _offset(moment(at_ns, zone), zone)
 
 
 def date_text(at_ns: int, zone: Zone) -> str:
-    """Return a date like `2026-11-23`."""
+    """Return a date like `2026-11-23`.
+
+    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     return f"{moment(at_ns, zone):%Y-%m-%d}"
 
 
 def day_text(at_ns: int, zone: Zone) -> str:
-    """Return a day like `22 Nov`."""
+    """Return a day like `22 Nov`. `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time."""
     at = moment(at_ns, zone)
     return f"{at.day} {_MONTHS[at.month - 1]}"
 
 
 def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
-    """Return a time in `zone` like `10:31`, or like `22 Nov 10:31` if `with_day`."""
+    """Return a time in `zone` like `10:31`, or like `22 Nov 10:31` if `with_day`.
+
+    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     day = f"{day_text(at_ns, zone)} " if with_day else ""
     return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
@@ -297,25 +309,31 @@ def row_time_text(at_ns: int, now_ns: int, style: Zone, *, digits: int = 0) -> s
 
 
 def interval_text(after_ns: int, until_ns: int, zone: Zone) -> str:
-    """Return an interval: `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ."""
+    """Return an interval: `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ.
+
+    Both ends are in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     text = time_text if date_text(after_ns, zone) == date_text(until_ns, zone) else date_time_text
     return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
 
 
 def offset_s(at_ns: int, zone: Zone) -> int:
-    """Return how far the zone is ahead of UTC at this time."""
+    """Return how many seconds `zone` (None for local time) is ahead of UTC at `at_ns`, in epoch nanoseconds."""
     return int((moment(at_ns, zone).utcoffset() or timedelta()).total_seconds())
 
 
 def repeated_offset(at_ns: int, zone: Zone) -> str:
-    """Return the offset, like `+01:00`, of a time that occurs twice because the clocks go back; otherwise ""."""
+    """Return the offset, like `+01:00`, of a time that occurs twice because the clocks go back; otherwise "".
+
+    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    """
     back_ns = (offset_s(at_ns - _DAY_NS, zone) - offset_s(at_ns + _DAY_NS, zone)) * NS
     is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
     return _offset(moment(at_ns, zone), TimeStyle.LOCAL).removeprefix("UTC") if is_repeated else ""
 
 
 def count_days(zone: Zone, *times_ns: int) -> int:
-    """Return on how many different days these times are."""
+    """Return on how many different calendar days in `zone` the times fall, given in nanoseconds since the epoch."""
     return len({moment(at_ns, zone).date() for at_ns in times_ns})
 
 
@@ -362,7 +380,7 @@ class TimeFormatter:
         return f"{name} ({offsets})"
 
     def moment(self, at_ns: int) -> datetime:
-        """Return the time as a `datetime` in the report's zone."""
+        """Convert nanoseconds since the epoch to an aware `datetime` in the report's zone."""
         return moment(at_ns, self.zone)
 
     def time(self, at_ns: int, digits: int = 3) -> str:
@@ -378,7 +396,7 @@ class TimeFormatter:
         return self.moment(at_ns).strftime(self._date) + text
 
     def full(self, at_ns: int) -> str:
-        """Return `2026-11-26 12:03:04.120 UTC`."""
+        """Format nanoseconds since the epoch in the report's zone, like `2026-11-26 12:03:04.120 UTC`."""
         return date_time_text(at_ns, self.zone, digits=3, with_zone=True)
 
     def span(self) -> str:
@@ -396,7 +414,7 @@ class TimeFormatter:
         return f"{since} to {end} {_offset(last)}"
 
     def machine(self, at_ns: int) -> str:
-        """Return RFC 3339 for the `datetime` attribute of HTML."""
+        """Format nanoseconds since the epoch as RFC 3339, for the `datetime` attribute of HTML."""
         return self.moment(at_ns).isoformat(timespec="milliseconds")
 
 

@@ -81,7 +81,7 @@ class Reason(Struct, frozen=True, gc=False):
 
     @property
     def at_ns(self) -> int | None:
-        """When the reason was last reported."""
+        """When `evidence` was received, in nanoseconds since the epoch; None without evidence."""
         return None if self.evidence is None else self.evidence.received_ns
 
 
@@ -93,7 +93,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
         role: LEADER only for the leader of the cluster. A learner stays a learner while it is lost.
         reachability: Whether the member takes part in the cluster.
         reason: The evidence for that state, if any.
-        since_ns: Since when the member is lost; None if it is not lost, or the time is unknown.
+        since_ns: Since when the member is lost (unreachable or partitioned), in nanoseconds since the epoch; None if it
+            is not lost, or the time is unknown.
         label: What is wrong, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is.
         is_begin_seen: False if the member was never seen to take part, and may have been lost long before `since_ns`.
         is_stopped: Its process is known to have ended, and no better cause was found.
@@ -110,7 +111,10 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def took_part_ns(self) -> int | None:
-        """For a lost member: the last time at which it is known to have taken part; None if there is none."""
+        """When an unreachable or partitioned member last took part in the cluster, in nanoseconds since the epoch.
+
+        None if the member still takes part, was never seen to take part, or the time is unknown.
+        """
         return self.since_ns if self.is_begin_seen else None
 
     @property
@@ -127,6 +131,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
     """What a rule has found. The rule sets the fields up to `clues`; `Rule` adds the others.
 
+    Points in time are in nanoseconds since the epoch.
+
     Attributes:
         nodes: The affected members; empty for the cluster.
         text: A sentence with the evidence.
@@ -138,7 +144,8 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
         detail: What was measured, in a few words.
         value: The number in `detail`.
         severity: The severity of the alert; None if it follows from `level`.
-        lingers_ns: As in `Rule`, if the time depends on what was found.
+        lingers_ns: For how long the rule keeps firing after the trouble is over. Set it only if that depends on the
+            finding; otherwise set `Rule.lingers_ns`.
         clues: What the incident keeps as evidence; by default `text` and `evidence`.
         cause: The name of the rule.
         headline: One line about what is wrong, and with which members.
@@ -163,11 +170,11 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class ClusterHealth(Struct, frozen=True, gc=False):
-    """What is known about the cluster at present.
+    """What is known about the cluster at present. Points in time are in nanoseconds since the epoch.
 
     Attributes:
         level: The overall verdict.
-        headline: One line: what, and who.
+        headline: One line that names the state or the problem, and the affected members.
         detail: Sentences with the evidence, and what it means for writes.
         since_ns: Since when the cluster has had this level, as far as it was observed.
         writes: Whether the cluster applies writes.

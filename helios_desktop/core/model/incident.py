@@ -127,7 +127,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def range_s(self) -> list[float | None]:
-        """`shortest_ns` and `longest_ns` in seconds."""
+        """The outage's [minimum, maximum] duration in seconds. The maximum is None unless both ends were seen."""
         return [self.shortest_ns / NS, None if self.longest_ns is None else self.longest_ns / NS]
 
     def record(self) -> dict[str, object]:
@@ -144,7 +144,11 @@ class Outage(Struct, frozen=True, gc=False):
         }
 
     def among(self, count: int) -> str:
-        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`; "" if `count` is at most 1."""
+        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`.
+
+        Args:
+            count: The total number of outages, of which this is the longest. For 0 or 1, the result is "".
+        """
         return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
 
     @property
@@ -193,13 +197,15 @@ class Votes(Struct, frozen=True, gc=False):
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """Something that was observed during an incident. An incident keeps one clue of each `kind` per member.
 
+    Points in time are in nanoseconds since the epoch.
+
     Attributes:
         kind: The name of the rule, with a suffix after `:` if the rule finds several kinds; or a `*_CLUE` constant.
         node: The member; "" for the cluster.
         at_ns: Since when the clue was true. If a rule leaves it at 0, the time of the finding is used.
         text: Sentences in the present tense, of which the first is the gist; "" if the clue is only a mark.
         message: The raw message that shows the clue; None if it follows from missing messages.
-        value: A clue with a higher value replaces this clue.
+        value: Ranks the clues of the same kind and member: a clue with a higher value replaces this clue.
         mark: A few words in the past tense if the time belongs in the timeline, otherwise "".
         graph: The key of the graph that shows the clue, or "".
     """
@@ -215,12 +221,15 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def cause(self) -> str:
-        """Its kind without the suffix."""
+        """The part of `kind` before any `:`, which is usually the name of the rule that found the clue."""
         return self.kind.partition(":")[0]
 
 
 class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster)."""
+    """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
+
+    Points in time are in nanoseconds since the epoch.
+    """
 
     cause: str
     node: str = ""
@@ -237,7 +246,7 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """Until when the trouble is known to have lasted; at least `since_ns`."""
     found_ns: int
     last_ns: int
-    """The first and the last tick at which the rule fired."""
+    """When the rule last fired. `found_ns` is when it first fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
     """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
     lingers_ns: int = 0
@@ -268,6 +277,8 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """What was wrong with one member, or with the cluster if `node` is "": the spans of a cause and of its symptoms.
+
+    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         cause: The name of a rule. A recording can name a rule that this version does not have.
@@ -347,10 +358,13 @@ class Title(Struct, frozen=True, gc=False):
 
 
 class Incident(Struct, frozen=True, gc=False, kw_only=True):
-    """`incident`, `outage` and `incident_*`: one unbroken period of bad health. A closed incident never changes."""
+    """`incident`, `outage` and `incident_*`: one unbroken period of bad health. A closed incident never changes.
+
+    Points in time are in nanoseconds since the epoch.
+    """
 
     subject: str
-    """Its topic, with a suffix if another open incident has the same."""
+    """What the incident is about, with a suffix if needed to make it unique among open incidents. Part of `key`."""
     opened_ns: int
     is_closed: bool = False
     is_logged: bool = False
@@ -358,21 +372,23 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     # What was observed. It is only ever added to.
     active_ns: int = 0
-    """The last tick with an open span or outage."""
+    """The last time at which a span or an outage was open."""
     spans: Annotated[tuple[Span, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
-    """Oldest first. No other incident has the same."""
+    """The periods without writes, oldest first. Each outage belongs to only one incident."""
     unlisted_outages: int = 0
-    """0.2.0 kept the longest outage, and only counted the others."""
+    """How many outages are missing from `outages`. Recordings of version 0.2.0 have only the longest outage."""
     clues: tuple[Clue, ...] = ()
     new_leader: str | None = None
     """The last leader, if a member had a fault and the leader has changed."""
     votes: Votes | None = None
-    """The fewest that were left."""
+    """The votes at the time when the fewest voters were left; None if unknown."""
     wrote: bool = False
+    """Whether any writes were seen during the incident."""
     slow_s: int = 0
+    """For how many seconds writes were slow."""
     unknown_s: int = 0
-    """Whether writes were seen; for how many seconds they were slow; and for how many nothing was known of them."""
+    """For how many seconds it was unknown whether writes worked."""
     saw_outage: bool = False
     """Writes were stopped meanwhile, even if that belongs to another incident."""
 
@@ -425,7 +441,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def since_ns(self) -> int:
-        """When the first fault or outage began. This can be corrected while the incident is open."""
+        """When the first fault or outage began, in epoch nanoseconds. It can change while the incident is open."""
         return min([self.faults[0].since_ns, *(outage.began_ns[1] for outage in self.outages[:1])])
 
     @property
@@ -435,7 +451,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def over_ns(self) -> int | None:
-        """When the last fault or outage ended; None while any trouble lasts."""
+        """When the last fault or outage ended, in nanoseconds since the epoch; None while any trouble lasts."""
         ends_ns = [*(fault.until_ns for fault in self.faults), *(outage.ended_ns for outage in self.outages)]
         if not self.is_closed and (None in ends_ns or any(span.is_lasting for span in self.spans)):
             return None
@@ -472,6 +488,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def lasted_until_ns(self, found_ns: int) -> int:
         """Return the time until which the incident is known to have lasted; never before `since_ns`.
 
+        The argument and the result are in nanoseconds since the epoch.
+
         Args:
             found_ns: When the incident's rules last fired. If `over_ns` is None, this time is used instead, minus the
                 time for which the rules keep firing after a fault (`Span.lingers_ns`).
@@ -480,7 +498,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
 
     def cut_off(self, found_ns: int) -> Self:
-        """Return a closed copy of the incident, for a recording that stopped at `found_ns`.
+        """Return a closed copy of the incident, for a recording that stopped at `found_ns` (epoch nanoseconds).
 
         Faults that still lasted end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
         """
@@ -498,7 +516,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
 
     def faults_of(self, node: str, since_ns: int, until_ns: int) -> list[Fault]:
-        """Return the faults of `node` ("" for the cluster) that overlap the range from `since_ns` to `until_ns`."""
+        """Return the faults of `node` ("" for the cluster) that overlap the range from `since_ns` to `until_ns`.
+
+        Both times are in nanoseconds since the epoch. A fault that only touches an end of the range is left out.
+        """
         own = (fault for fault in self.faults if fault.node == node)
         return [fault for fault in own if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
 

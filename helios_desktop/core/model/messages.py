@@ -84,7 +84,10 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
-    """One run of the node's process, which may still be running."""
+    """One run of the node's process, which may still be running.
+
+    `*_unix` fields are in seconds since the epoch. Each `*_str` field is the matching `*_ms` duration as text.
+    """
 
     start_time: Text = ""
     start_time_unix: BoundedInt | None = None
@@ -173,7 +176,7 @@ class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StatusNode(Struct, frozen=True, gc=False):
-    """The Go gateway's `node` part."""
+    """The `node` part of the Go gateway's status: the node's own id, role (`state`, such as `Leader`) and term."""
 
     id: Text
     state: Text | None = None
@@ -189,7 +192,10 @@ class StatusLeader(Struct, frozen=True, gc=False):
 
 
 class StatusIndices(Struct, frozen=True, gc=False):
-    """The Go gateway's `indices` part."""
+    """The `indices` part of the Go gateway's status: the node's position in the Raft log.
+
+    `last_log` and `last_log_term` are the index and the term of the last entry. 0 means none yet, and None unknown.
+    """
 
     last_log: BoundedInt | None = None
     last_log_term: BoundedInt | None = None
@@ -264,7 +270,14 @@ def _uptime_text(sent: str) -> str:
 
 
 class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
-    """Uptime of one node (guide, "Uptime Update")."""
+    """Uptime of one node (guide, "Uptime Update"). None means not reported.
+
+    Attributes:
+        current_uptime: The uptime of the running process as a Go duration, such as `1m20.5s`.
+        total_sessions: How many times the process has run.
+        total_uptime: The uptime of all runs, in the same format.
+        statistics: The details that only the Go gateway sends.
+    """
 
     current_uptime: Text
     total_sessions: BoundedInt | None = None
@@ -445,7 +458,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         return total / count if count >= 1 and math.isfinite(total) else None
 
     def summary(self, name: str) -> str:
-        """Return `queue 12`, or for a histogram `count of duration_seconds 12`."""
+        """Return the metric's `name` and value, like `queue 12`, or for a histogram `count of duration_seconds 12`."""
         value = self.value if isinstance(self.value, int) else f"{self.value:g}"
         return f"count of {name} {value}" if self.is_distribution else f"{name} {value}"
 
@@ -714,7 +727,10 @@ class Unknown(Body, frozen=True, gc=False):
 
 
 class Malformed(Body, frozen=True, gc=False):
-    """A frame that is not a message, or a message whose body lacks what its type requires."""
+    """A frame that is not a message, or a message whose body lacks what its type requires.
+
+    `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text.
+    """
 
     reason: str
     raw: str

@@ -213,7 +213,7 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The text of a CONNECTION observation.
+    """The text of a CONNECTION observation. Points in time are in nanoseconds since the epoch.
 
     Attributes:
         phase: The new phase.

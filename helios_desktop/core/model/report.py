@@ -65,7 +65,7 @@ def role_of(name: str | None) -> Role:
 def safe_name(name: str) -> str:
     """Return a name on one line, with escapes for what is not printable, and cut off after `MAX_TEXT` characters.
 
-    A name that is safe already is returned itself. The fold applies this to all names in a report.
+    A safe name is returned unchanged. All names in a report pass through this when an observation is applied.
     """
     if len(name) <= MAX_TEXT and name.isprintable():
         return name
@@ -82,7 +82,7 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 
     @property
     def at_ns(self) -> int:
-        """When the value was received."""
+        """When the value was received, in nanoseconds since the epoch."""
         return self.observation.received_ns
 
 
@@ -179,7 +179,7 @@ class Alarm(Struct, frozen=True, gc=False):
 
 
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's position in Raft. None means unknown.
+    """A member's position in Raft. None means unknown. Points in time are in nanoseconds since the epoch.
 
     Attributes:
         after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
@@ -234,6 +234,8 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
     """The requests of a member to one peer since the member started.
 
+    Points in time are in nanoseconds since the epoch.
+
     Attributes:
         at_ns: The time of the report.
         answered: The number of requests that got a response.
@@ -251,6 +253,8 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     """What a member reports about the messages from a peer from which it expects some.
+
+    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         contact_ns: A message arrived at this time or later; None if no message is known.
@@ -286,7 +290,7 @@ class DiskWrites(Struct, frozen=True, gc=False):
 
 
 class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's own metrics. None means unknown.
+    """A member's own metrics. None means unknown. Points in time are in nanoseconds since the epoch.
 
     Attributes:
         at_ns: The time of the measurement.
@@ -391,6 +395,8 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
 class PeerRoundTrip(Struct, frozen=True, gc=False):
     """The average round trip to a peer, as a member has measured it.
 
+    Points in time are in nanoseconds since the epoch.
+
     Attributes:
         ms: The latest value.
         before_ms: The previous value, about 30 s earlier; 0 if unknown.
@@ -444,7 +450,9 @@ class Restart(Struct, frozen=True, gc=False):
 
 
 class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """What a source has itself proved, from something that no rule reads. It holds until the source takes it back.
+    """A problem that a source has diagnosed from data that no health rule reads. It holds until it is withdrawn.
+
+    Points in time are in nanoseconds since the epoch.
 
     `variant`, `is_lost` and `outage` are only for a source with `Capabilities.has_hindsight`.
 
@@ -479,6 +487,8 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
 
 class MemberReport(Struct, frozen=True, gc=False):
     """Everything that one server has reported about its member. A part that did not change stays the same object.
+
+    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         node: The member's id; None until it is known, which can be before the first status.
@@ -536,9 +546,9 @@ class MemberReport(Struct, frozen=True, gc=False):
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
     lacking_metrics_ns: Mapping[str, int] = MappingProxyType({})
-    """When each of the `metrics` was last reported that the last message lacked."""
+    """The `metrics` that the latest message left out: maps each name to its last arrival, in epoch nanoseconds."""
     means: dict[str, float] | None = None
-    """`Metric.mean` by name, from the last message that had any."""
+    """The `Metric.mean` of each histogram or summary by name, from the last message with a mean; None before that."""
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
     conditions: tuple[ProvedCondition, ...] = ()
@@ -561,7 +571,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 
     @property
     def reported_ns(self) -> int:
-        """The time of `last_report`; 0 for never."""
+        """When `last_report` was received, in nanoseconds since the epoch; 0 if there is no report."""
         if self.stopped is not None:
             return self.stopped.received_ns
         return max(0 if self.role is None else self.role.at_ns, 0 if self.status is None else self.status.at_ns)

@@ -10,7 +10,7 @@ _MAX_DIGITS: Final = 20
 
 
 def capitalized(phrase: str, *names: str) -> str:
-    """Return a phrase with a capital first letter, unless it begins with one of the names."""
+    """Capitalise the first letter, unless the phrase begins with one of the `names`, such as the member `node1`."""
     return phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]
 
 

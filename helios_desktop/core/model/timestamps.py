@@ -45,12 +45,15 @@ def parse_timestamp(text: str) -> int | None:
 
 
 def parse_unix(unix_s: int | None) -> int | None:
-    """Convert a `*_unix` value to nanoseconds since the epoch; None for None and for Go's zero time."""
+    """Convert seconds since the epoch to nanoseconds; None for None and for Go's zero time (year 1) or earlier."""
     return None if unix_s is None or unix_s <= ZERO_TIME_S else unix_s * NS
 
 
 def format_timestamp(at_ns: int, digits: int = 9) -> str:
-    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second."""
+    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second.
+
+    `at_ns` is in nanoseconds since the epoch.
+    """
     seconds, fraction = divmod(at_ns, NS)
     # Not `fromtimestamp`, which ends in the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
@@ -111,7 +114,7 @@ def _in_range(duration_ns: int) -> int | None:
 
 
 def format_duration(duration_ns: int) -> str:
-    """Return the duration as Go's `Duration.String()` does: without days, and with lower units that are 0."""
+    """Return the duration as Go's `Duration.String()` does: like `1.5s` or `26h0m0s`, without days."""
     if duration_ns == 0:
         return "0s"
     sign, rest = ("-", -duration_ns) if duration_ns < 0 else ("", duration_ns)
@@ -134,5 +137,5 @@ def _fraction(number: int, size: int) -> str:
 
 
 def timestamp_or_none(at_ns: int | None) -> str | None:
-    """Return the time as RFC 3339 in UTC; None for None."""
+    """Format nanoseconds since the epoch as RFC 3339 in UTC; None for None."""
     return None if at_ns is None else format_timestamp(at_ns)

@@ -35,7 +35,8 @@ class Allowance:
 
         Args:
             amount: What was used, in the unit of `per_minute`.
-            now_ns: The current time. A new window begins if the current window is at least a minute old.
+            now_ns: The current time, by a clock that is never set, such as `make_clock`. A new window begins if the
+                current window is at least a minute old.
         """
         if now_ns - self._since_ns >= MINUTE_NS:
             self._since_ns, self._spent = now_ns, 0

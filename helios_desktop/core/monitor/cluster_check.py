@@ -89,7 +89,7 @@ class ClusterCheck:
 
     @property
     def is_worth_watching(self) -> bool:
-        """Whether a server works, or all may recover while nothing is changed on this machine."""
+        """Whether a server works, or every failure may end without a change to this machine's settings."""
         return bool(self.working) or (bool(self.failures) and all(map(_may_recover, self.failures.values())))
 
     def add(self, address: Address, result: CheckResult) -> None:

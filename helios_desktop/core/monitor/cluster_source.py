@@ -35,14 +35,17 @@ class ClusterSource(Protocol):
 
     @property
     def recording_path(self) -> Path | None:
-        """Return the file with older events, by the same numbers; None if nothing is recorded."""
+        """Return the path of the journal or recording; None if nothing is recorded.
+
+        Read events that are no longer in `log` from this file. An event has the same number in both.
+        """
 
     @property
     def recording(self) -> RecordingStatus | None:
         """Return the status of the recording; None if there is none."""
 
     def now_ns(self) -> int:
-        """Return the time that is shown: the current time, or the position of a replay."""
+        """Return the time that is shown, in epoch nanoseconds: the current time, or the position of a replay."""
 
 
 def environment_of(cluster: ClusterSource) -> str:

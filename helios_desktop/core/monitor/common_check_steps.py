@@ -97,7 +97,11 @@ async def prepare_steps(
 
 
 async def try_address(address: Address) -> Verdict:
-    """Check that the host resolves and accepts a connection, which is closed again. Skipped if there is a proxy."""
+    """Check that the host resolves and accepts a connection, which is closed again.
+
+    Returns:
+        A failed verdict on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
+    """
     try:
         if (proxy := proxy_of(address)) is not None:
             return skipped(
@@ -119,7 +123,15 @@ async def try_address(address: Address) -> Verdict:
 
 
 async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
-    """Do a TLS handshake, and check the server's certificate. `now_ns` is the wall clock."""
+    """Open a TLS connection, check the server's certificate, and close the connection.
+
+    Args:
+        endpoint: The server and its TLS settings. The step is skipped if its address is not encrypted.
+        now_ns: The current time in epoch nanoseconds, to compare with the certificate's expiry.
+
+    Returns:
+        A failed verdict on a network or TLS error, or after `CONNECT_TIMEOUT_S`; a warning if verification is off.
+    """
     address, tls = endpoint.address, endpoint.tls
     if not address.is_encrypted:
         return skipped("Skipped: http:// is not encrypted.")
@@ -143,7 +155,15 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
 
 
 async def try_client_certificate(endpoint: Endpoint, now_ns: int) -> Verdict:
-    """Check that the server accepts the client certificate, or needs none. `now_ns` is the wall clock."""
+    """Connect to a server to check that it accepts the client certificate, or needs none.
+
+    Args:
+        endpoint: The server and its TLS settings.
+        now_ns: The current time in epoch nanoseconds, to compare with the certificate's expiry.
+
+    Returns:
+        A failed verdict on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
+    """
     address, tls = endpoint.address, endpoint.tls
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
@@ -193,7 +213,10 @@ class WatchedSession:
         return self.state.observers.get(name) or ObserverState(name)
 
     async def start(self) -> SourceSession:
-        """Start the session, and return it."""
+        """Start the session in a background task, and return it without waiting for the connection.
+
+        Call it once, then use `wait_for`. A connection error is stored in `failure`, and is not raised.
+        """
         address = self.endpoint.address
         options = SessionOptions(address.name, self._on_observation, self.now_ns)
         session = LIVE_SOURCES[address.source].open_session(self.endpoint, options)
@@ -244,7 +267,8 @@ class GatewayChecks:
     async def try_login(self) -> Verdict:
         """Start the session, and return the verdict of its login. Call it before the other steps.
 
-        Only `try_socket` shows whether the gateway accepts the token. A supplied token that has expired is a warning.
+        The verdict is a failure if the login fails, or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
+        whether the gateway accepts the token. A supplied token that has expired is a warning.
         """
         session, credentials = self._session, self._session.endpoint.credentials
         started = await session.start()
@@ -266,14 +290,21 @@ class GatewayChecks:
         return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
 
     async def try_socket(self) -> Verdict:
-        """Wait until the WebSocket is open."""
+        """Wait up to `CONNECTED_WITHIN_S` for the session to open its WebSocket. Call `try_login` first to start it.
+
+        A connection error or a timeout is returned as a failed verdict, and is not raised.
+        """
         session = self._session
         if await self._wait_for(lambda: Phase.SYNCING in session.reached, CONNECTED_WITHIN_S):
             return ok("WebSocket open.")
         return failed(session.failure or Failure(Cause.TIMEOUT))
 
     async def try_status(self) -> Verdict:
-        """Wait for the first status. If there is none, find out why from the pong and the status over REST."""
+        """Wait up to the constructor's `status_s` for a status on the WebSocket. Call it after `try_socket`.
+
+        Returns:
+            A verdict that describes the status. If none arrives, a failed verdict with the likely cause.
+        """
         session = self._session
         await self._wait_for(lambda: session.has_pushed_status or session.observer.raft_disabled, self._status_s)
         observer = session.observer
@@ -297,7 +328,11 @@ class GatewayChecks:
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> Verdict:
-        """Wait for the first pong, and report the clock skew. Warn if it is unknown or above `MAX_CLOCK_SKEW_MS`."""
+        """Wait up to `PONG_WITHIN_S` for the first reply to a ping. Call it after `try_socket`.
+
+        Returns:
+            A verdict with the clock skew; a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.
+        """
         await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
         observer = self._session.observer
         if observer.traffic.rtt_ns is None:
@@ -343,7 +378,14 @@ class MemberChecks:
         self._status_s = status_s
 
     async def try_status(self) -> Verdict:
-        """Wait for the first status."""
+        """Start the session, and wait up to the constructor's `status_s` for a status. Call it before the other steps.
+
+        Over SSH, a failure can take up to `REASON_WITHIN_S` longer, to find the reason in the member's log.
+
+        Returns:
+            A failed verdict on a connection error or a timeout. Otherwise a verdict that describes the status, which is
+            a warning if there are health problems.
+        """
         session, address = self._session, self._session.endpoint.address
         await session.start()
         if not await session.wait_for(

@@ -65,7 +65,7 @@ class FeedOwner(Protocol):
         Args:
             state: The new state.
             series: The new data of the graphs.
-            ended_ns: When the previous run ended, by that run's clock.
+            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
         """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
@@ -85,7 +85,10 @@ class DirectFeed:
         self._pending: list[Observation] = []
 
     def on_observation(self, observation: Observation) -> None:
-        """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
+        """Apply an observation to the monitor, after any that are still queued. Call it on the event loop.
+
+        WebSocket frames are batched until the end of this turn of the loop, or until there are `MAX_BATCH`.
+        """
         self._pending.append(observation)
         if observation.kind is not Kind.FRAME or len(self._pending) >= MAX_BATCH:
             self._flush()

@@ -38,7 +38,15 @@ _WRONG_ADDRESS_CAUSES: Final = frozenset(
 
 
 class FailureKind(IntEnum):
-    """Why there is no connection. The lower the value, the more the user can do about the failure."""
+    """Why there is no connection. The lower the value, the more the user can do about the failure.
+
+    Attributes:
+        CREDENTIALS_REFUSED: The credentials are wrong, expired or revoked.
+        NOT_ADMIN: The user is not an administrator.
+        PLAIN_TEXT: A secret would be sent unencrypted.
+        NO_STATUS: The server responds, but sends no usable status.
+        CANNOT_CONNECT: Any other cause, such as a network error.
+    """
 
     CREDENTIALS_REFUSED = auto()
     NOT_ADMIN = auto()
@@ -148,7 +156,7 @@ class FirstConnection:
                 self.failure = failure
 
     def timeout_failure(self) -> ConnectionFailure:
-        """Return why there is no connection after a timeout."""
+        """Return the failure to report if the caller's own deadline passes before `is_established` is set."""
         errors = {name: self._failures.get(name) or self._missing_status(name) for name in self._state.observers}
         return _combined(errors, self._state.server) if errors else _no_connection()
 

@@ -56,7 +56,7 @@ class OpenCluster:
 
     @property
     def is_running_past(self) -> bool:
-        """Whether this is the demo, and there is nothing to show until its past was simulated."""
+        """Whether this is the demo, and it has nothing to show yet because it is still simulating its history."""
         return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
 
     @property
@@ -110,10 +110,13 @@ class Fleet:
         return min(same, key=lambda other: other.config.saved_id != config.saved_id, default=None)
 
     async def open(self, config: ClusterConfig) -> OpenCluster:
-        """Watch a cluster, and return it as soon as there is a monitor or a message.
+        """Start watching a cluster in a background task, without waiting for a connection.
 
-        If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects,
+        If the cluster is open, it is returned as it is. With other settings, such as a new password, it reconnects,
         and keeps its subscriptions.
+
+        Returns:
+            The cluster, as soon as it has a `monitor`, or a `message` that says why there is nothing to show.
         """
         is_retry = config.credentials.is_typed and self.refused.allow(config.credentials)
         opened = self.find(config)

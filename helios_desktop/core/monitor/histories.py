@@ -34,7 +34,7 @@ class ClusterKey(NamedTuple):
     """What identifies a cluster without a connection.
 
     Attributes:
-        owner: Stands for the id of a saved cluster; "" if it is not saved.
+        owner: An identifier that `key_of` derives from `SavedCluster.id`; "" if the cluster is not saved.
         places: The `Address.place` of each of its servers.
     """
 
@@ -78,11 +78,12 @@ class History:
 
     Attributes:
         path: The file.
-        key: If the cluster is not saved, it has every place at which that was seen.
+        key: The cluster's identity. For an unsaved cluster, it includes every address at which the cluster was seen.
         about: The journal's table `meta`.
-        first_ns: When its oldest observation was received; 0 if it has none.
-        last_ns: The same for the last one.
-        is_borrowed: The address of a saved cluster leads to this one for now. It keeps its name, and stays unsaved.
+        first_ns: When its oldest observation was received, in epoch nanoseconds; 0 if it has none.
+        last_ns: When its last observation was received; 0 if it has none.
+        is_borrowed: This is an unsaved cluster's journal, chosen because a saved cluster's address now leads to the
+            unsaved cluster. The journal does not adopt the saved cluster's name or id.
     """
 
     path: Path
@@ -157,7 +158,7 @@ def read_last_seen(path: Path) -> LastSeen | None:
 def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
     """Delete old data from the histories that are not being recorded. Call this in a thread.
 
-    As in a journal that is recorded, the date counts only once an hour of recording agrees with it (`age.py`).
+    The system's clock may be wrong, so a jump forward counts only after an hour was recorded with the new date.
 
     A journal that cannot be changed is logged and skipped.
 

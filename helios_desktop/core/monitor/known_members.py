@@ -96,7 +96,7 @@ class KnownMembers:
             self._has_changed.set()
 
     async def keep_saved(self) -> NoReturn:
-        """Write the file after each change. If that fails, only the next start lacks these members."""
+        """Write the members to their file after each change, until cancelled. A write error is logged, not raised."""
         while True:
             await self._has_changed.wait()
             self._has_changed.clear()

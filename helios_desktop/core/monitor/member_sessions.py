@@ -172,7 +172,7 @@ class MemberSessions:
         return connection_observation(name, observation.epoch, observation.received_ns, change)
 
     def retry_rejected(self) -> None:
-        """Retry what was rejected, if it is due or there are new credentials. Call it about once per second."""
+        """Reconnect rejected sessions if a retry is due or there are new credentials. Call it about once per second."""
         now_ns = self._steady_ns()
         if self._group is None:
             return
@@ -402,7 +402,7 @@ def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionC
 
     Args:
         error: The exception, which is named in the detail.
-        now_ns: The current time.
+        now_ns: The current time in epoch nanoseconds, by the sessions' steady clock (`make_clock`).
         pause_s: The time until the next attempt.
     """
     return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))

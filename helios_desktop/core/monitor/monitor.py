@@ -192,7 +192,10 @@ class Monitor:
 
     @property
     def knows_members(self) -> bool:
-        """Whether discovered members are remembered for the configured addresses, which must then be correct."""
+        """Whether members that were discovered through the configured addresses are remembered.
+
+        If so, the addresses have worked before, and a failed connection suggests an outage instead of a typo.
+        """
         return self._known is not None and bool(self._known.addresses())
 
     def checkpoint(self) -> Checkpoint:
@@ -213,7 +216,11 @@ class Monitor:
             await asyncio.sleep(0)
 
     async def run(self) -> None:
-        """Watch the cluster until cancelled."""
+        """Connect to the cluster, and keep `state`, `log` and `series` up to date until cancelled.
+
+        Connection failures appear in `state`, and are not raised. An internal error, such as an exception from a
+        listener, ends the call with an `ExceptionGroup`. Call `close_recording` afterwards.
+        """
         await self.run_past()
         if self.config.throttle is not None:
             await self.config.throttle.wait_for_start()
@@ -330,7 +337,8 @@ class Monitor:
     async def compare_data(self) -> ComparisonResult:
         """Request the hash of the data from one member at a time, and compare the hashes.
 
-        Each of them reads its whole database, which can take minutes, and does so again to confirm a difference.
+        Each member reads its whole database, which can take minutes, and does so again to confirm a difference.
+        A failed request raises nothing: its member is listed in `not_compared`. Check `can_compare_data` first.
         """
         sessions = {
             node: session
@@ -482,7 +490,7 @@ class Monitor:
         Args:
             state: The new state.
             series: The new data of the graphs.
-            ended_ns: When the previous run ended, by that run's clock.
+            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
             history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
         """
         first_event = self.log.end
@@ -507,12 +515,15 @@ class Monitor:
             self._journal.appender.put_note(note)
 
     def remove_note(self, note_id: int) -> None:
-        """Delete a note from the journal."""
+        """Queue the deletion of the note with this `Note.id` from the journal, if there is a journal."""
         if self._journal is not None:
             self._journal.appender.remove_note(note_id)
 
     async def flush_recording(self) -> None:
-        """Wait until everything that was observed so far is in the journal, unless it cannot be written now."""
+        """Wait, without a timeout, until all observations so far are in the journal.
+
+        If there is no journal, or it cannot be written, this returns early and raises nothing. Check `recording`.
+        """
         if self._journal is not None:
             await self._journal.appender.flush()
 

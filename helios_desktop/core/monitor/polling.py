@@ -24,7 +24,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
     Args:
         state: The cluster's current state.
         observer: The gateway. The result is empty unless its connection is receiving data.
-        now_ns: The current time, by the clock of `state`.
+        now_ns: The current time in epoch nanoseconds, from `Monitor.now_ns`.
     """
     if observer.connection.phase not in RECEIVING or observer.connection.opened_ns is None:
         return frozenset()

@@ -38,7 +38,12 @@ from helios_desktop.core.system.version import program_version
 
 
 def describe_run(config: ClusterConfig, now_ns: int) -> RunInfo:
-    """Return the `RunInfo` for a `JournalAppender`. The run starts at `now_ns`, or where `config.past` begins."""
+    """Return the `RunInfo` for a `JournalAppender` that records a cluster.
+
+    Args:
+        config: The cluster. If it has a `past`, the run starts when that past begins.
+        now_ns: The current time in epoch nanoseconds, at which the run starts otherwise.
+    """
     about = _names(config) | {"remarks": "\n".join(config.remarks)}
     return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
 

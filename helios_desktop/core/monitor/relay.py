@@ -32,14 +32,20 @@ _MAX_LABEL: Final = 16
 
 
 def fold_version_of(protocol: str) -> int:
-    """Return the `FOLD_VERSION` in the name of a WebSocket subprotocol; 0 if it is not a relay subprotocol."""
+    """Return the `FOLD_VERSION` in a WebSocket subprotocol: 35 for "helios-observations-35"; 0 for other protocols."""
     match = _ANY_PROTOCOL.fullmatch(protocol)
     return 0 if match is None else int(match[1])
 
 
 @dataclass(frozen=True)
 class NamedCheckpoint(Checkpoint):
-    """A checkpoint with the name, the label and the label's colour that the cluster has at the gateway."""
+    """A checkpoint from a relaying gateway, with the gateway's name and label for the cluster.
+
+    Attributes:
+        name: The cluster's name; "" for none.
+        environment: The environment label, such as "PROD"; "" for none.
+        colour: The colour of that label; "" if none was chosen.
+    """
 
     name: str = ""
     environment: str = ""

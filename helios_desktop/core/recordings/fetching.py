@@ -69,7 +69,7 @@ def _close_gap(journal: Path, gap: RecordingGap) -> None:
 
 
 def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:
-    """Yield the start and the end of each part of [since_ns, until_ns), newest first. They begin at full hours."""
+    """Split [since_ns, until_ns) at full hours, and yield each (start, end) in epoch nanoseconds, newest first."""
     end_ns = until_ns
     while end_ns > since_ns:
         start_ns = max(since_ns, (end_ns - 1) // MAX_RECORDING_NS * MAX_RECORDING_NS)

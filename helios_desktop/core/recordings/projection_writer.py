@@ -54,7 +54,7 @@ class ProjectionWriter:
 
         Args:
             projection: The projection to record from now on.
-            ended_ns: When the previous run ended, by that run's clock.
+            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
             history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
             about: Entries for the journal's table `meta`, such as "cluster".
         """

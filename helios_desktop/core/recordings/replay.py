@@ -57,7 +57,7 @@ class Replay:
         reader: The open recording, which `close` closes.
         config: The recorded cluster.
         position: The projection at `at_ns`.
-        at_ns: The time to show first.
+        at_ns: The time to show first, in epoch nanoseconds like all times here.
         first_ns: The start of the recording.
         last_ns: The end of the recording.
         warnings: The recording's log warnings.
@@ -135,7 +135,7 @@ class Replay:
             return move is not None
 
     async def refresh_end(self) -> None:
-        """Update the time range of a journal that is still being written."""
+        """Read `first_ns` and `last_ns` again from a journal that is still being written. Raises `sqlite3.Error`."""
         span_ns = await self._read(self._reader.span_ns)
         if span_ns is not None:
             self.first_ns, self.last_ns = span_ns[0], max(span_ns)

@@ -141,7 +141,11 @@ class RunWriter:
         self._waiting.append(self._checkpoint())
 
     def add(self, observations: Iterable[Observation]) -> None:
-        """Fold and write observations."""
+        """Apply observations to the projection in order, and write them in batches. `finish` writes the last batch.
+
+        Raises:
+            sqlite3.Error: The file cannot be written, or the current job was cancelled.
+        """
         for observation in observations:
             check_cancelled()
             self._waiting.append(self._projection.apply(observation))

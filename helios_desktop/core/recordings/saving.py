@@ -47,7 +47,12 @@ from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, 
 
 @dataclass(frozen=True)
 class Creator:
-    """The program version and the current time, for the manifest of a new recording."""
+    """Which version creates a recording, and when, for the manifest.
+
+    Attributes:
+        program: The version of this program, from `program_version()`.
+        now_ns: The current time, in epoch nanoseconds.
+    """
 
     program: str
     now_ns: int
@@ -149,7 +154,7 @@ def insert(source: Path, journal: Path, gap_since_ns: int, newer: RunKey | None)
     Args:
         source: The downloaded part.
         journal: The journal that this process is recording.
-        gap_since_ns: The start of the gap, which identifies it.
+        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap, in epoch nanoseconds.
         newer: The result of the previous call for this gap; None for the first call.
 
     Returns:

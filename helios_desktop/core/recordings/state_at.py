@@ -130,7 +130,7 @@ def can_continue(reader: JournalReader, position: ReplayPosition, seq: int, unti
         reader: The open recording.
         position: The current position.
         seq: The number of the observation to reach.
-        until_ns: The time to reach, up to which gaps count.
+        until_ns: The time to reach, in epoch nanoseconds. Gaps that begin later are ignored.
     """
     now_ns = position.projection.state.now_ns
     if any(position.run.first_seq < run.first_seq <= seq for run in reader.runs()):
@@ -278,7 +278,15 @@ def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int
 
 
 def read_related_events(reader: JournalReader, number: int) -> tuple[RelatedEvent, ...] | None:
-    """Return the notable events before and after an event; None if it is not stored. Raises as `JournalReader` does."""
+    """Return the events most related to the event with this `number`, within `AROUND_NS` before and after it.
+
+    Returns:
+        The notable events that `most_related` selects; None if the event itself is not stored.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+        DamagedError: Its contents are invalid.
+    """
     event = reader.event(number)
     if event is None:
         return None

@@ -58,7 +58,15 @@ def parse_span(text: str) -> int:
 
 
 def parse_instant(text: str) -> Instant:
-    """Parse `2024-01-15T10:30:00Z`, `10:30`, `10:30:15` or `-30m`. Raises `InstantError`."""
+    """Parse a time that the user typed, for `resolve`.
+
+    Returns:
+        Epoch nanoseconds for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for
+        `-30m`.
+
+    Raises:
+        InstantError: The text is not a valid time in any of these forms.
+    """
     if text.startswith("-"):
         return BeforeEnd(parse_span(text[1:]))
     clock = _CLOCK.fullmatch(text)
@@ -78,7 +86,7 @@ def resolve(instant: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) 
     Args:
         instant: From `parse_instant`. A time of day is placed on the day on which the recording contains it, or on the
             recording's only day.
-        first_ns: The start of the recording.
+        first_ns: The start of the recording, in epoch nanoseconds.
         last_ns: The end of the recording.
         zone: The time zone for a time of day; None for this machine's.
 

@@ -121,7 +121,7 @@ def is_link(text: str) -> bool:
 
 
 def address_in(link: str) -> str:
-    """Return the `HOST:PORT` of a link. Raises `LinkError`.
+    """Return the `HOST:PORT` of a `helios://HOST:PORT` link. Raises `LinkError` for any other text.
 
     Links come from anywhere: show the address to the user, and never connect to it without asking.
     """

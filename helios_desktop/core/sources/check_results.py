@@ -56,7 +56,7 @@ _NAMES: Final = {
 
 
 class Outcome(StrEnum):
-    """How a step ended."""
+    """How a step of the connection check ended. `NOTE` is a warning, after which later steps still run."""
 
     OK = "ok"
     FAILED = "failed"  # the later steps are skipped
@@ -74,8 +74,8 @@ class Verdict(Struct, frozen=True):
         cause: Why the step failed or warns; `NONE` if no cause applies.
         brief: What was found in a word or two, for a list without the sentences; "" if the step's name says it all.
         diagnosis: A refinement of `cause`, or `NONE`.
-        title: `FailureMessage.title`; "" if `text` is not a failure message.
-        reason: `FailureMessage.reason`, or "".
+        title: The headline of a failure, such as "Connection refused"; "" if `text` is not a failure message.
+        reason: The clause that explains `title`, such as "nothing is listening on that port"; "" for none.
     """
 
     outcome: Outcome
@@ -101,8 +101,8 @@ class CheckResult(Struct, frozen=True):
         cause: Why the step failed or warns; `NONE` if no cause applies.
         brief: What was found, in a word or two; "" if the step's name says it all.
         diagnosis: A refinement of `cause`, or `NONE`.
-        title: `FailureMessage.title`; "" if `text` is not a failure message.
-        reason: `FailureMessage.reason`, or "".
+        title: The headline of a failure, such as "Connection refused"; "" if `text` is not a failure message.
+        reason: The clause that explains `title`, such as "nothing is listening on that port"; "" for none.
     """
 
     gateway: str

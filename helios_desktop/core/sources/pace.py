@@ -17,7 +17,7 @@ _SETTLING_NS: Final = 4 * NS
 
 
 class Throttle:
-    """Limits the work of the monitors on one event loop.
+    """Slows the polling of the monitors on an overloaded event loop. Calm clusters (no open incident) slow first.
 
     Attributes:
         level: How many times the polling period of calm clusters is doubled, from 0 to `MAX_LEVEL`. A fraction applies
@@ -42,12 +42,12 @@ class Pace:
     """The polling rate that all sessions of one cluster share.
 
     Args:
-        least: The slowdown without overload.
+        least: The factor on the polling period without overload; 1 for the usual rate.
         rank: From 0 to below 1. A cluster with a higher rank is slowed earlier.
 
     Attributes:
         slowdown: The factor on the usual polling period. It is a power of two, so that polls stay simultaneous.
-        promised: The slowdown that the fold can rely on. It rises with `slowdown`, but falls only when the latest
+        promised: The slowdown that sessions report. It rises with `slowdown`, but falls only when the latest
             reports were made at the faster rate.
     """
 
@@ -62,8 +62,8 @@ class Pace:
 
         Args:
             level: The current `Throttle.level`.
-            now_ns: The current time.
-            is_calm: If False, the cluster is slowed only by the part of `level` above `CALM_LEVELS`.
+            now_ns: The current time by the monitor's steady clock (`steady_ns`). Only differences matter.
+            is_calm: The cluster has no open incident. If False, only the part of `level` above `CALM_LEVELS` applies.
         """
         doublings = int(max(0.0, level if is_calm else level - CALM_LEVELS) + self._rank)
         before, self.slowdown = self.slowdown, min(self._least << doublings, MAX_SLOWDOWN)

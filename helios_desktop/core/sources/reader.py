@@ -32,7 +32,7 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
         clock_offset_ns: The server's clock minus ours; None if unknown. It is used only if `rtt_ns` is not None.
         frame: The message that was received. It becomes an event, unless it `is_repeated`.
         is_repeated: The same message has arrived before.
-        lost: How many messages are missing before this one: 0 if that is unknown; None if none is.
+        lost: The number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
         missed_statuses: How many statuses should have arrived before this one, and did not.
         topics: The subscription that we sent; None if it stays the same.
         may_resume: The server may continue where the last connection ended; its first message shows that.

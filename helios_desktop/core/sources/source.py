@@ -96,7 +96,10 @@ class SourceSession(Protocol):
         """Connect now: skip a backoff, and retry what was rejected."""
 
     def skip_backoff(self) -> None:
-        """End a backoff although the user has not asked for it: a login that was refused or cancelled stays so."""
+        """Retry now instead of waiting for the backoff. Unlike `reconnect_now`, never repeat a refused login.
+
+        A login that the user has cancelled is not repeated either.
+        """
 
     def disconnect(self) -> None:
         """Disconnect, and stay offline until `reconnect_now`."""
@@ -335,8 +338,8 @@ class MemberSource(LiveSource):
         check_ssh: The step of `doctor` for the SSH client of this machine. It blocks.
         local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
             this machine, too.
-        read_past: Reads the logs of the members from a time until now, and ends by closing an observer. There can be no
-            observation at all. Raises `FilesError`.
+        read_past: Reads the members' logs until now. It takes the members, the start in epoch nanoseconds, and a
+            progress callback. The observations, if there are any, end by closing an observer. Raises `FilesError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]

@@ -99,7 +99,12 @@ def check_writable(path: Path) -> None:
 
 
 def check_not_source(path: Path, source: Path) -> None:
-    """Raise `ExportError` if `path` is the journal or recording that is being exported, or one of SQLite's files."""
+    """Raise `ExportError` if an export would overwrite its own input.
+
+    Args:
+        path: The file to write.
+        source: The journal or recording to export. Its lock file and SQLite's companion files are protected too.
+    """
     if any(_is_same_file(path, Path(f"{source}{ending}")) for ending in (*PARTS, LOCK)):
         raise ExportError(f"{path} is the source recording. Choose another file name.")
 

@@ -77,7 +77,7 @@ def completion_variable(name: str) -> str:
 def check_option_values(command: click.Command, args: Sequence[str]) -> None:
     """Raise `click.UsageError` if an option is followed by another one instead of its value.
 
-    For `--out --force`, click would write a file named “--force”.
+    For `--out --force`, click would write a file named “--force”. `args` are the unparsed arguments of `command`.
     """
     options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]
     for word, following in pairwise(args):

@@ -54,7 +54,11 @@ def remove(path: Path) -> None:
 
 
 def move_existing(path: Path) -> Path | None:
-    """Rename the files at `path` to a hidden name and return it, None if there are none. Raises OSError."""
+    """Rename a database and SQLite's companion files to a hidden name in the same folder. Raises OSError.
+
+    Returns:
+        The hidden path, for `restore_moved`; None if none of the files exists.
+    """
     if not any(Path(f"{path}{ending}").exists() for ending in PARTS):
         return None
     old = temporary_sibling(path, ".old")

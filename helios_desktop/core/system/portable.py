@@ -17,7 +17,7 @@ IS_LINUX: Final = sys.platform == "linux"
 
 
 def elapsed_ns() -> int:
-    """Return the time of a steady clock that continues while the machine sleeps.
+    """Return monotonic nanoseconds that keep counting while the machine sleeps. Only differences are meaningful.
 
     `time.monotonic` stops then on Linux and macOS. On Windows it has steps of 15.6 ms before Python 3.13, so short
     durations need this clock or `time.perf_counter`.
@@ -46,7 +46,7 @@ def join_command(words: Iterable[str]) -> str:
 
 
 def sqlite_uri(path: Path) -> str:
-    """Return the URI of an absolute path. SQLite accepts the server of a network drive only as a part of the path."""
+    """Return the `file:` URI of an absolute path for `sqlite3.connect(..., uri=True)`. Network paths work too."""
     return re.sub("^file://(?!/)", "file:////", path.as_uri())
 
 

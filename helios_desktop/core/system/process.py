@@ -32,6 +32,11 @@ def restore_library_path(environment: MutableMapping[str, str]) -> None:
     """Undo what PyInstaller has changed, so that `ssh` and other child processes load the system's libraries.
 
     This process is not affected: the dynamic linker has read the variable at the start.
+
+    Call it once, and only in a PyInstaller build: otherwise it deletes the user's own `LD_LIBRARY_PATH`.
+
+    Args:
+        environment: The variables to change in place, usually `os.environ`.
     """
     if (original := environment.pop("LD_LIBRARY_PATH_ORIG", None)) is None:
         environment.pop("LD_LIBRARY_PATH", None)

@@ -25,7 +25,11 @@ _FOLDERS: Final = {
 
 
 class UntrustedError(OSError):
-    """Root does not use this path. `strerror` is a clause with the reason."""
+    """The program runs as root, and refuses a path that another user controls.
+
+    Args:
+        reason: Completes the message "the program runs as root, and …", such as "another user can change /tmp/x".
+    """
 
     def __init__(self, reason: str) -> None:
         super().__init__(errno.EINVAL, f"the program runs as root, and {reason}")
@@ -135,16 +139,21 @@ def keep_permissions(old: Path, new_descriptor: int) -> None:
 
 
 def give_to_owner_of(folder: Path, descriptor: int) -> None:
-    """As root, give an open file to the owner of a folder. Raises OSError."""
+    """Give the open file `descriptor` the user and group of `folder`. Does nothing unless root. Raises OSError."""
     if sys.platform != "win32" and is_root():
         status = folder.stat()
         os.fchown(descriptor, status.st_uid, status.st_gid)
 
 
 def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
-    """As root, close the connection and raise `UntrustedError` if SQLite followed a link that appeared meanwhile.
+    """As root, verify that SQLite opened the intended file, and not a link that replaced it. Call it after connecting.
 
-    `resolved` is from `resolve_output`. SQLite follows no links for the files that it keeps beside the database.
+    Args:
+        connection: The new connection.
+        resolved: The path that was opened, from `resolve_output`.
+
+    Raises:
+        UntrustedError: SQLite opened another file. The connection is closed then.
     """
     if is_root():
         connection.text_factory = os.fsdecode

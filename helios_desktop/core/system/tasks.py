@@ -67,7 +67,10 @@ class Tasks:
         self._cancelled: set[asyncio.Task[Any]] = set()
 
     def start(self, coroutine: Coroutine[Any, Any, Any], name: str | None = None) -> asyncio.Task[None]:
-        """Start a coroutine. The caller does not have to keep the returned task."""
+        """Start a coroutine as a task with the optional `name`. The caller does not have to keep the returned task.
+
+        If the coroutine raises, the `failed` callback gets the exception, and the other tasks continue.
+        """
         if self._loop is None or self._loop.is_closed():
             self._loop = asyncio.get_running_loop()  # kept, because Qt can call a slot while the loop pauses
         task = self._loop.create_task(coroutine, name=name)

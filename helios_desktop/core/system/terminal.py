@@ -66,7 +66,10 @@ def adapt_windows_streams() -> None:
 
 
 def is_in_background(descriptor: int) -> bool:
-    """Return whether the system would stop this process if it read from the terminal."""
+    """Return whether this process is a background job of a terminal, so that reading from it would stop the process.
+
+    `descriptor` is the terminal's file descriptor. The result is False if it is not a terminal, and on Windows.
+    """
     try:
         return sys.platform != "win32" and os.tcgetpgrp(descriptor) != os.getpgrp()
     except OSError:
@@ -93,18 +96,18 @@ def escaped_controls(text: str) -> str:
 
 
 def escaped_line(text: str) -> str:
-    """Return the text on one line: line ends and tabs are escaped as well."""
+    """Return untrusted text as one line that is safe for a terminal: like `escaped`, but also for newlines and tabs."""
     return escaped(text).replace("\n", "\\n").replace("\t", "\\t")
 
 
 class EscapingStream:
-    """A stream that escapes every text before it writes it to `stream`."""
+    """Wraps `stream` and applies `escaped` to each `write`, so that untrusted text cannot control the terminal."""
 
     def __init__(self, stream: TextIO) -> None:
         self.stream = stream
 
     def write(self, text: str) -> int:
-        """Write the text, and return its length."""
+        """Write the text with its control characters escaped, and return the length of the original text."""
         self.stream.write(escaped(text))
         return len(text)
 
@@ -122,7 +125,7 @@ def unescaped(stream: TextIO) -> TextIO:
 
 @contextmanager
 def escaped_output() -> Iterator[None]:
-    """Escape everything that is written to `sys.stdout` and `sys.stderr`."""
+    """Within the `with` block, escape control characters written to `sys.stdout` and `sys.stderr` (see `escaped`)."""
     before = sys.stdout, sys.stderr
     wrapped: Any = [EscapingStream(stream) for stream in before]
     sys.stdout, sys.stderr = wrapped

@@ -99,7 +99,8 @@ class Context:
         is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."
 
     Attributes:
-        first_ns: When the first observation was received. The caller sets it; while it is None, there is no start row.
+        first_ns: When the first observation was received, in epoch nanoseconds. The caller sets it; while it is None,
+            there is no start row.
     """
 
     def __init__(self, *, is_recorded: bool) -> None:
@@ -145,6 +146,8 @@ class Context:
     def set_runs(self, ends: Iterable[ClusterState], missing: Sequence[MissingSpan]) -> None:
         """Replace what is known about the finished runs. Call it before adding their events.
 
+        A run is one session of the monitor, from its start to its stop. A journal can contain several.
+
         Args:
             ends: The last state of each finished run, oldest first.
             missing: The periods that were not recorded.
@@ -175,7 +178,7 @@ class Context:
 
         Args:
             live: The current state of a live cluster; None for a file.
-            now_ns: The current time, which ends the durations of the rows that still last.
+            now_ns: The current time in epoch nanoseconds, which ends the durations of the rows that still last.
         """
         lasting = [row for known in open_rows(live, now_ns) for row in rows_of_incident(known)] if live else []
         shape = (

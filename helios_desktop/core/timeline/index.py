@@ -204,7 +204,7 @@ class PeriodicMessages:
         self._heads = lru_cache(maxsize=4)(self._read_heads)  # the chunks at the ends of a range that moves
 
     def forget_chunks(self) -> None:
-        """Read again which chunks there are, because retention has deleted some."""
+        """Drop the cached list of the journal's chunks. Call it after retention has deleted chunks."""
         self._chunks = None
 
     def rows(self, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:

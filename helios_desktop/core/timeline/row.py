@@ -77,7 +77,8 @@ class Row(Struct, frozen=True, kw_only=True):
         is_by_then: The change was not observed when it happened, and is only known to have happened by `at_ns`.
         is_new_leader: Whether the node became leader.
         term: The term of a change of role; None if unknown.
-        back_ns: When the node of a fault took part again; None unless the node was lost and its return was seen.
+        back_ns: When the node of a fault took part again, on the clock of `at_ns`; None unless the node was lost and
+            its return was seen.
         event: The number of the row's event, for `Timeline.event`; None if the row has no event.
         observer: The server that reported the event, or "".
         incident: The incident to which `fault` or `outage` belongs.
@@ -187,7 +188,9 @@ class Query(Struct, frozen=True):
 
 
 def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
-    """Return the default kind of an event's row. `Context` makes it a step if another row says the same.
+    """Return the default category of an event's timeline row.
+
+    `Context` later changes it to `RowKind.STEPS` if another row already reports the same fact.
 
     Args:
         event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.

@@ -301,7 +301,10 @@ def _count_chunks(reader: JournalReader, before: int) -> int:
 
 
 def read_timeline(reader: JournalReader) -> Timeline:
-    """Return the timeline of a file, ready for queries. `reader` must stay open while the timeline is used."""
+    """Return the timeline of a file, ready for queries. `reader` must stay open while the timeline is used.
+
+    The call blocks while it indexes the file, and the reader's errors propagate.
+    """
     timeline = Timeline(reader)
     timeline.update()
     return timeline

@@ -35,7 +35,7 @@ class ClusterAlert(Struct, frozen=True):
 
     @property
     def short_text(self) -> str:
-        """The alert's text, with short names."""
+        """The alert's text, with the members' names shortened as in the rest of the window."""
         return self.opened.names.shorten(self.alert.text)
 
     @property

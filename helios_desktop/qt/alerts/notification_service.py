@@ -47,23 +47,35 @@ class NotificationService:
         self._bus: MessageBus | None = None
 
     async def connect(self) -> None:
-        """Check whether a notification service responds.
+        """Connect to D-Bus if necessary, and check that a notification service responds.
 
         Raises:
-            NoServiceError: No service responds.
+            NoServiceError: The connection failed, or no service responded within 5 s.
         """
         async with self._connected() as bus:
             await _has_markup(bus)
 
     async def show(self, key: Hashable, notice: Notice) -> None:
-        """Show a notification, and replace the previous one with the same key."""
+        """Show a notification, and replace the previous one with the same `key`. Connect to D-Bus if necessary.
+
+        Args:
+            key: Any value that identifies the notification, for `withdraw` and the `clicked` callback.
+            notice: The texts, the urgency and the sound.
+
+        Raises:
+            NoServiceError: The call failed, or the service did not respond within 5 s.
+        """
         async with self._connected() as bus:
             has_markup = await _has_markup(bus)
             message = notify_message(self._program, self._icon, notice, self._ids.get(key, 0), has_markup=has_markup)
             (self._ids[key],) = await _call(bus, message)
 
     async def withdraw(self, key: Hashable) -> None:
-        """Close the notification with this key, if there is one."""
+        """Close the notification that `show` opened with `key`, if there is one. Connect to D-Bus if necessary.
+
+        Raises:
+            NoServiceError: The call failed, or the service did not respond within 5 s.
+        """
         async with self._connected() as bus:
             if number := self._ids.pop(key, None):
                 await _call(bus, Message(NAME, PATH, NAME, "CloseNotification", signature="u", body=[number]))

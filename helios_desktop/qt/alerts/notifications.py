@@ -106,13 +106,13 @@ class NotificationBackend(Protocol):
     """Shows one notification per key. Each call raises `NoServiceError` if that fails."""
 
     async def connect(self) -> None:
-        """Check whether notifications can be shown."""
+        """Connect to the desktop's notification service. Raises `NoServiceError` if notifications cannot be shown."""
 
     async def show(self, key: Any, notice: Notice) -> None:
-        """Show a notification, and replace the previous one with the same key."""
+        """Show `notice` in place of any notification with the same hashable `key`. Raises `NoServiceError`."""
 
     async def withdraw(self, key: Any) -> None:
-        """Close the notification with this key."""
+        """Close the notification that `show` opened with `key`, if any. Raises `NoServiceError` on failure."""
 
     async def close(self) -> None:
         """Disconnect."""
@@ -156,7 +156,10 @@ class DesktopNotifications:
         return self._shown.get(key)
 
     async def close(self) -> None:
-        """Close notifications of active alerts: after this, none would report that they are resolved."""
+        """Withdraw the notifications of active alerts, and disconnect from the service. Call it at shutdown.
+
+        Otherwise these notifications would stay on the desktop after their alerts are resolved.
+        """
         if self._service is not None:
             for key, shown in self._shown.items():
                 if shown.alert.until_ns is None:

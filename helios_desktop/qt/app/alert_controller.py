@@ -23,9 +23,15 @@ if TYPE_CHECKING:
 
 
 class AlertController:
-    """Connects alerts to the desktop and to the window.
+    """Shows alerts as desktop notifications, at the tray icon and in the window.
 
     Call `begin` after the window is painted, and `close` before it is shut down.
+
+    Args:
+        app: The running application.
+        program: Supplies the open clusters and the folder of the journals.
+        window: The window that the tray icon raises and closes.
+        settings: Supplies the current alert settings.
     """
 
     def __init__(self, app: QApplication, program: Program, window: MainWindow, settings: LiveSettings) -> None:

@@ -86,7 +86,10 @@ class Program:
         return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes, run=run)
 
     async def apply_retention(self) -> NoReturn:
-        """Delete old data of the clusters that are not open, once per hour. The others have their writers for that."""
+        """Delete expired journal data of the clusters that are not open, after 15 s and then hourly, until cancelled.
+
+        Run it as a task; the deleting happens in a thread. The writer of an open cluster applies the retention itself.
+        """
         await asyncio.sleep(_FIRST_RETENTION_S)
         while True:
             await in_thread(partial(apply_retention, self.journals, self.now_ns(), self._limits().age_s))

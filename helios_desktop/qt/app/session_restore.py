@@ -47,7 +47,7 @@ class LastSession(Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         clusters: The clusters that were open, in their order.
-        attempts: The number of starts since then that opened these clusters and may have crashed.
+        attempts: How many starts of the app have tried to restore this session and may have crashed.
     """
 
     clusters: tuple[LastCluster, ...] = ()
@@ -74,9 +74,13 @@ class SessionFile:
 
 
 class SessionRestore:
-    """Restores and saves the session while `run` runs.
+    """Reopens the clusters of the last session, and saves which clusters are open. Nothing happens until `run`.
 
     A cluster whose secret is not saved is opened without one, so it asks for a login like any other.
+
+    Args:
+        program: Opens the clusters, and reports which are open.
+        file: Stores the session between two starts of the app.
 
     Attributes:
         shown: The cluster that the window showed last. `WindowHost` sets it.

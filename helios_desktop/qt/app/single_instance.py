@@ -36,7 +36,7 @@ class OpenRequest(Struct, frozen=True):
         recording: A recording to show. It takes precedence over `logs`.
         link: A link with the address of a cluster; "" for none.
         logs: Log files or folders to show.
-        since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
+        since_ns: Begin the cluster's history with its logs since this time, in epoch nanoseconds; None to read no logs.
         reanalyzes: Analyze the messages of the recording again.
     """
 
@@ -85,7 +85,8 @@ class SingleInstance:
     def forward(self, request: OpenRequest) -> bool:
         """Send `request` to the running instance of the app, and return whether that instance accepted it.
 
-        The call blocks. If no instance runs, this process starts to listen, and returns False; then call `serve`.
+        The call blocks, and waits up to 2 s for a connection. If no instance runs, this process starts to listen, and
+        returns False; then call `serve`. A failure to listen is only logged.
         """
         for _attempt in range(2):
             socket = QLocalSocket()
@@ -102,7 +103,10 @@ class SingleInstance:
         return False
 
     def serve(self, accept: Callable[[OpenRequest], object]) -> None:
-        """Call `accept` with the requests of further starts, also of those that already wait."""
+        """Pass each request that another process forwards to `accept`, including requests that are already queued.
+
+        Call it once, after `forward` has returned False. Later requests arrive through Qt's event loop.
+        """
         self._server.newConnection.connect(partial(self._accept_connections, accept))
         self._accept_connections(accept)
 

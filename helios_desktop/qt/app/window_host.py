@@ -106,7 +106,8 @@ class WindowHost:
 
         Args:
             config: The addresses and the credentials.
-            since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
+            since_ns: First read the cluster's logs since this time, in epoch nanoseconds, with a progress dialog.
+                None to read no logs.
 
         Raises:
             FilesError: The logs cannot be read at all.

@@ -26,7 +26,7 @@ _MAX_SAVED: Final = 12
 
 
 def state_of(opened: OpenCluster) -> tuple[Health, str]:
-    """Return the health of an open cluster, and its headline."""
+    """Return the current health of an open cluster, and a one-line status for the user, such as "Connecting…"."""
     source = opened.monitor
     if source is None:
         return Health.UNKNOWN, opened.message or ("Starting…" if opened.is_running_past else "Connecting…")

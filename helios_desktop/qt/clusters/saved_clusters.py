@@ -126,7 +126,10 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
 
 
 def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
-    """Put `path`, opened or saved at `used_ns`, first among the recent recordings in `settings`. Eight are kept."""
+    """Put `path` first among the eight recent recordings that `settings` stores.
+
+    `used_ns` is when the file was opened or saved, in epoch nanoseconds.
+    """
     others = [recording for recording in recent_recordings(settings) if recording.path != path]
     kept = [(str(path), used_ns), *((str(recording.path), recording.used_ns) for recording in others)][:_MAX_RECENT]
     settings.setValue(_RECENT, msgspec.json.encode(kept).decode())
@@ -289,7 +292,10 @@ class RecordingRow(RowButton):
 
 
 def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
-    """Return `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`."""
+    """Return `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`.
+
+    Both times are in epoch nanoseconds. `times` determines the time zone.
+    """
     is_today = date_text(at_ns, times) == date_text(now_ns, times)
     return f"today, {minute_text(at_ns, times)}" if is_today else minute_text(at_ns, times, with_day=True)
 

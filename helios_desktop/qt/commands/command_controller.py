@@ -48,7 +48,7 @@ class CommandController:
         self.menus = Menus(window, self.commands, open_saved)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
-        """List the saved clusters."""
+        """Replace the entries of the *Saved clusters* submenu. Call it whenever the saved clusters change."""
         self.menus.show_saved_clusters(saved_clusters)
 
     def _own_actions(self) -> tuple[Action, ...]:

@@ -106,7 +106,7 @@ class PaletteModel(QAbstractListModel):
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return what a cell shows."""
+        """Return a row's title or group name, or an entry's text for screen readers; None for other roles."""
         if not index.isValid():
             return None
         entry = self.entry(index.row())
@@ -204,7 +204,7 @@ class Palette(QFrame):
     """
 
     used = Signal(object)
-    """The ids of the entries that were used last have changed; save them."""
+    """Emitted with the IDs of the recently used entries, latest first. Store them for the next `recent` argument."""
 
     def __init__(self, window: QWidget, theme: Theme, sources: Sequence[Source], recent: Sequence[str] = ()) -> None:
         super().__init__(window)

@@ -111,7 +111,7 @@ class CheckSummary:
         members: One row per member, the leader first.
         advice: What to do about a failure; "" for nothing.
         field: The name of the row of `ConnectForm` that can fix the failure; "" for none.
-        offers_ssh: SSH would need none of the files that have failed.
+        offers_ssh: Whether to suggest connecting over SSH, which does not need the TLS files that failed.
     """
 
     title: str

@@ -93,7 +93,7 @@ class ConnectController:
         )
 
     def start_demo(self) -> None:
-        """Watch the demo cluster."""
+        """Start the demo cluster in a task, and show it. Ignored while another command of this controller runs."""
         self._start(self._host.start_demo)
 
     def ask(self) -> None:
@@ -101,21 +101,30 @@ class ConnectController:
         self._start(partial(self._ask_and_connect, None))
 
     def ask_for_logs(self) -> None:
-        """Ask for log files, and show them."""
+        """Open the Connect dialog at *Log files*, and show the logs that the user picks. Return without waiting."""
         self._start(partial(self._ask_and_connect, None, logs=()))
 
     def ask_about(self, address: str) -> None:
-        """Open the dialog for an address from a link. Only the address is filled in."""
+        """Open the Connect dialog with an `address` from a link, such as `gw1:8443`, and a warning about its origin.
+
+        Return without waiting. If another command of this controller runs, the dialog opens after that command.
+        """
         reason = "This address came from a link. Sign in only if you trust this server."
         known = SavedCluster(id="", name="", addresses=(address,))
         self._start(partial(self._ask_and_connect, known, reason), can_wait=True)
 
     def open_saved(self, saved_cluster: SavedCluster) -> None:
-        """Connect to a saved cluster. Ask for the password or token if none is stored."""
+        """Connect to a saved cluster in a task. Ask for the password or token if a required one is not stored.
+
+        Errors are shown to the user. The call is ignored while another command of this controller runs.
+        """
         self._start(partial(self._open, saved_cluster))
 
     def open_all(self, saved_clusters: Sequence[SavedCluster]) -> None:
-        """Watch several saved clusters, one after the other."""
+        """Connect to each saved cluster in turn, in one task, and ask for missing credentials. All stay open.
+
+        Errors are shown to the user. The call is ignored while another command of this controller runs.
+        """
         self._start(partial(self._open_each, saved_clusters))
 
     def sign_in_now(self, config: ClusterConfig) -> None:
@@ -136,19 +145,22 @@ class ConnectController:
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
     def reconnect(self, cluster: OpenCluster) -> None:
-        """Let the monitor of a cluster connect now, or replace it if an error has stopped it."""
+        """Retry a cluster's connection now, or open the cluster again if an error has stopped its monitor.
+
+        The call does not wait for the connection.
+        """
         if cluster.is_dead:
             self._start(self._host.start_demo if cluster.demo else partial(self._host.connect, cluster.config))
         elif cluster.monitor is not None:
             cluster.monitor.reconnect_now()
 
     def change_gateways(self, config: ClusterConfig, *, added: str = "", dropped: str = "") -> None:
-        """Watch a cluster through other gateways, with the same credentials.
+        """Reconnect to a cluster in a task, with gateways added or one removed. Errors are shown to the user.
 
         Args:
-            config: The open cluster. If it is a saved cluster, the new addresses are saved.
-            added: Further addresses, as the user typed them. Ignored if `dropped` is given.
-            dropped: The name of a gateway to leave out.
+            config: The open cluster, whose credentials are kept. If it is a saved cluster, the new addresses are saved.
+            added: Further addresses as typed, such as `gw2:8443, gw3:8443`. Ignored if `dropped` is given.
+            dropped: The name of the gateway to remove, such as `gw1:8443`.
         """
         self._start(partial(self._change_gateways, config, added, dropped))
 
@@ -157,7 +169,7 @@ class ConnectController:
         CompareDialog(self._window, monitor, self._tasks).open()
 
     def edit(self, saved_cluster: SavedCluster) -> None:
-        """Ask what to change in a saved cluster, without connecting."""
+        """Open the dialog that edits and saves a cluster without connecting to it. Return without waiting."""
         self._start(partial(self._edit, saved_cluster))
 
     def _start(self, command: Command, *, can_wait: bool = False) -> None:
@@ -354,7 +366,7 @@ class ConnectionActions:
             self._done()
 
     def disconnect(self) -> None:
-        """Stay offline until `reconnect`."""
+        """Disconnect from the shown cluster until `reconnect` is called. Do nothing if the view has no monitor."""
         if self._view.monitor is not None:
             self._view.monitor.disconnect()
             self._done()
@@ -365,7 +377,7 @@ class ConnectionActions:
             self._connect_controller.compare_data(self._view.monitor)
 
     def add_gateways(self, addresses: str) -> None:
-        """Add gateways to the shown live cluster. `addresses` has one or more addresses, as the user typed them."""
+        """Add gateways to the shown live cluster, in a task. `addresses` is typed text such as `gw2:8443, gw3:8443`."""
         if self._view.monitor is not None:
             self._connect_controller.change_gateways(self._view.monitor.config, added=addresses)
 
@@ -375,6 +387,6 @@ class ConnectionActions:
             self._connect_controller.change_gateways(self._view.monitor.config, dropped=name)
 
     def sign_in(self) -> None:
-        """Ask for the credentials again."""
+        """Open the Connect dialog for new credentials of the shown live cluster, if any. Return without waiting."""
         if self._view.monitor is not None:
             self._connect_controller.sign_in_again(self._view.monitor.config)

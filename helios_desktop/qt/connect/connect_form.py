@@ -84,7 +84,7 @@ class ConnectForm(QWidget):
         self._update()
 
     def choose(self, choice: ConnectChoice) -> None:
-        """Select a choice, as the user does."""
+        """Select the kind of connection and update the fields, as if the user had clicked `choice` in `choices`."""
         self._chosen = choice
         self._guessed = guess_choice(self.address.text(), choice)
         if choice is not self.choice:

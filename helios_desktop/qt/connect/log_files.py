@@ -19,7 +19,7 @@ _HINT: Final = "Add the logs of all members, or drop them here. They can be rota
 
 
 class LogFiles(QWidget):
-    """The files and folders to open."""
+    """The *Log files* page of the Connect dialog, on which the user lists files and folders. `paths` is the result."""
 
     def __init__(self) -> None:
         super().__init__()

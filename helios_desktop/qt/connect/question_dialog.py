@@ -93,7 +93,13 @@ class Questions:
         return self._asks.setdefault(addresses, partial(self._ask, addresses))
 
     async def ask(self, question: Question) -> str | None:
-        """Return the answer to a question about a cluster that is not open yet; None if the user cancels."""
+        """Show `question` in a dialog after any earlier questions, and wait for the user without a timeout.
+
+        Use it for a cluster that has no configuration yet; otherwise use `ask_for`.
+
+        Returns:
+            The typed secret, or "yes" for a confirmation. None if the user cancels, or if the window is not visible.
+        """
         return await self._ask((), question)
 
     async def _ask(self, addresses: tuple[Address, ...], question: Question) -> str | None:

@@ -28,7 +28,12 @@ Field = Literal["address", "jump_host", "files", "server_name", "metrics_port", 
 
 
 class TargetError(ValueError):
-    """The saved cluster or the credentials are invalid. `field` has the mistake; the message is for the user."""
+    """A connection setting or a credential is invalid.
+
+    Args:
+        field: The field of the Connect dialog that has the mistake, such as "address" or "token".
+        message: A sentence for the user that says what is wrong with the value.
+    """
 
     def __init__(self, field: Field, message: str) -> None:
         super().__init__(message)
@@ -94,7 +99,10 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
 
 
 def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
-    """Return the saved form of a configuration without a saved cluster: no secret, name or id."""
+    """Convert `config` to a `SavedCluster` with an empty ID and name, for example to fill the Connect dialog.
+
+    Nothing is stored, and the result has no password or token.
+    """
     return SavedCluster(
         id="",
         name="",

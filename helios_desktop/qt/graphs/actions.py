@@ -28,7 +28,7 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class GraphActions:
-    """The context menu of the graphs, and the actions of the window."""
+    """Installs the context menu and the Copy shortcut on `panel`, and supplies its menu actions and palette entries."""
 
     def __init__(self, panel: GraphsPanel) -> None:
         self._panel = panel
@@ -144,7 +144,7 @@ class GraphActions:
     # Time range, copying
 
     def ask_range(self) -> None:
-        """Ask for the start and the end of the time range."""
+        """Open the dialog that sets the start and the end of the graphs' time range. Return without waiting."""
         panel = self._panel
         start_ns, end_ns = panel.visible_ns()
         RangeDialog(panel, panel.range, (start_ns / NS, end_ns / NS), panel.known_s, panel.view.times).open()

@@ -141,7 +141,12 @@ class GraphCanvas(QWidget):
         return self.shown.focus
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
-        """Let the latency graph show a kind of RPC and a statistic, such as p99, from `selection.latencies`."""
+        """Store what the latency graph shows, and redraw it with all its lines.
+
+        Args:
+            rpc: A key of `selection.latencies`, such as "append_entries".
+            statistic: One of `selection.latencies[rpc]`, such as "p99".
+        """
         self.selection.choose_latency(rpc, statistic)
         self.selection.graphs[LATENCY].isolated = None
         self.redraw()
@@ -198,7 +203,11 @@ class GraphCanvas(QWidget):
         return self.shown.in_view
 
     def enlarge(self, key: str | None) -> None:
-        """Show only the graph with this key, in the space of all graphs; None shows all again. Take the focus."""
+        """Let one graph fill the space of all graphs, and take the keyboard focus.
+
+        Args:
+            key: The `GraphDefinition.key` of a shown graph, such as "latency"; None shows all graphs again.
+        """
         self.shown.enlarged = key
         self.setFocus()  # for Esc
         self.redraw()
@@ -298,7 +307,7 @@ class GraphCanvas(QWidget):
                 self.range.select(at_ns / NS - (end_s - start_s) / 2, at_ns / NS + (end_s - start_s) / 2)
 
     def visible_time(self, at_ns: int | None) -> int | None:
-        """Return this time if it is in the time range, otherwise None."""
+        """Return `at_ns` (epoch nanoseconds) if it is in the visible range, including both ends; otherwise None."""
         return at_ns if at_ns is not None and self.scale.since_ns <= at_ns <= self.scale.until_ns else None
 
     @property
@@ -306,7 +315,11 @@ class GraphCanvas(QWidget):
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
     def show_values_at(self, at_ns: int | None) -> None:
-        """Move the pointer line to a time, and show its values in the legends; None for the selected or latest time."""
+        """Move the pointer line to a time, and show the values at that time in the legends.
+
+        Args:
+            at_ns: The time in epoch nanoseconds; None returns to the selected or latest values.
+        """
         self.pointed_ns = at_ns
         for graph in self.graphs:
             graph.read(self._read_ns)

@@ -41,7 +41,7 @@ class DateAxis(pg.AxisItem):
         Args:
             area: The place of the axis, in scene coordinates.
             style: Supplies the time format, the font size and the colour.
-            now_ns: The time from which relative labels count back.
+            now_ns: The time from which relative labels count back, in epoch nanoseconds.
         """
         self._times, self._now_s, font = style.times, now_ns / NS, ui_font(style.measures.axis)
         digit_px = QFontMetrics(font).horizontalAdvance("0")

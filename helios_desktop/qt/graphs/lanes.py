@@ -88,9 +88,10 @@ class Caption(NamedTuple):
 
 
 class Lanes:
-    """What the lanes show. Call `update` before the other methods.
+    """Computes and paints the lanes above the graphs: strips that show the leader and each node's role over time.
 
-    Who leads is drawn from `leads` in all lanes, so that no pixel has two leaders, or one during an outage.
+    Call `update` before the other methods. All lanes take the leader from `leads`, so that no pixel has two leaders,
+    or a leader during an outage.
     """
 
     def __init__(self) -> None:
@@ -242,7 +243,7 @@ class Lanes:
 
         Args:
             node: The node of the lane; None for the *Leader* lane.
-            at_ns: The time under the pointer.
+            at_ns: The time under the pointer, in epoch nanoseconds.
             times: The time format.
         """
         if node is None:
@@ -285,7 +286,7 @@ def _lanes_of(
 
 
 def blind_since_ns(state: ClusterState) -> int | None:
-    """Return since when no server has reported anything; None while a server is reporting."""
+    """Return since when no server has reported anything, in epoch nanoseconds; None while a server is reporting."""
     last = state.blind_spans[-1] if state.blind_spans else None
     return last.since_ns if last is not None and last.until_ns is None else None
 

@@ -35,7 +35,7 @@ def incident_markers(
     Args:
         periods: The loaded data.
         scale: The visible time range.
-        now_ns: The shown time. A line is grey unless its incident is ongoing at this time.
+        now_ns: The shown time, in epoch nanoseconds. A line is grey unless its incident is ongoing at this time.
         theme: Supplies the colours.
     """
     for period in periods:
@@ -58,7 +58,8 @@ def paint_numbers(
         style: Supplies the colours and the font size.
         scale: The visible time range.
         area: The lanes and plots. The numbers are drawn above this area.
-        times_ns: The times of the steps, ascending. They are numbered from 1, including the steps that are out of view.
+        times_ns: The times of the steps, in epoch nanoseconds, ascending. They are numbered from 1, including the
+            steps that are out of view.
     """
     theme, px = style.theme, style.measures.axis
     middle, radius = MARKS_PX / 2 - 2, ICON_PX / 2

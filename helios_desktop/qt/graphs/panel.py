@@ -58,7 +58,7 @@ class GraphsPanel(GraphCanvas):
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:
-        """Move the pointer line and the legends to a time; None returns to the selected or latest values."""
+        """Move the pointer line and legends to `at_ns` (epoch nanoseconds); None for the selected or latest values."""
         if at_ns != self.pointed_ns:
             self.show_values_at(at_ns)
 
@@ -67,7 +67,7 @@ class GraphsPanel(GraphCanvas):
         self.pointed.emit(at_ns)
 
     def unpin(self) -> None:
-        """Clear the navigator's selected time."""
+        """Clear the time that the user has selected, for example with a click on a graph, in the whole window."""
         self.view.navigator.select_time(None)
 
     def _pin_at(self, at_ns: int) -> None:

@@ -42,7 +42,7 @@ class PlotLabels(QObject):
     """The user chose this kind of RPC and this statistic in the menus."""
     line_isolated = Signal()
     sample_opened = Signal(object, object, object)
-    """See `LegendTable`."""
+    """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
 
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)

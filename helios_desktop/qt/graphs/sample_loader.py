@@ -44,7 +44,10 @@ class SampleLoader:
         """When the recording begins, as soon as that is known."""
 
     def open(self, path: Path | None) -> None:
-        """Switch to the journal or recording at `path`; None only closes the current file."""
+        """Switch to the journal or recording at `path`, and start to read it in the background.
+
+        None only closes the current file. An unreadable file results in no recorded samples, not in an error.
+        """
         if path != self._path:
             self.close()
             self._path = path

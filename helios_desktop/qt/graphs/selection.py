@@ -82,9 +82,10 @@ class GraphSelection:
         return key in self.graphs and key != (ROUND_TRIP if self.latency == LATENCY else LATENCY)
 
     def available(self, keys: Iterable[str]) -> list[str]:
-        """Return the `keys` whose graphs the source has; if it has none, the keys of its latency and commit rate.
+        """Filter graph keys, such as "lag", to the graphs that the shown source offers, in the same order.
 
-        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
+        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs. If no key remains, return
+        the keys of the source's latency graph and of the commit rate.
         """
         between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)

@@ -74,7 +74,7 @@ class ShownGraphs(QObject):
         return key in self.keys
 
     def toggle(self, key: str) -> None:
-        """Add a graph below the others, or remove it unless it is the only graph."""
+        """Add the graph `key`, such as "lag", at the bottom. If it is selected, remove it unless it is the only one."""
         keys = [other for other in self.keys if other != key] if self.has(key) else [*self.keys, key]
         if keys and self._view.has_graphs:
             self.choose(keys)

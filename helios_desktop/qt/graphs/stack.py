@@ -76,7 +76,7 @@ class GraphStack(pg.GraphicsLayoutWidget):
             graphs: One graph per plot, from top to bottom.
             scale: The visible time range.
             style: The style of the time axis.
-            now_ns: The time from which relative labels count back.
+            now_ns: The time from which relative labels count back, in epoch nanoseconds.
         """
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)

@@ -22,7 +22,7 @@ class TimeBox(pg.ViewBox):
     """
 
     clicked = Signal(QPointF)
-    """At this point of the scene."""
+    """The user clicked this point, in scene coordinates."""
     double_clicked = Signal()
     selected = Signal(float, float)
 
@@ -37,7 +37,12 @@ class TimeBox(pg.ViewBox):
             item.hide()
 
     def show_times(self, times_ns: Sequence[int | None], theme: Theme) -> None:
-        """Draw two vertical lines. `times_ns` is the pointer's time and the selected time; None hides a line."""
+        """Move the two vertical lines that mark the pointer and the selected time.
+
+        Args:
+            times_ns: Exactly two times in epoch nanoseconds: the pointer's, then the selected time. None hides a line.
+            theme: Supplies the colours.
+        """
         colours = (theme.text_tertiary, theme.accent)
         for line, at_ns, colour in zip(self._lines, times_ns, colours, strict=True):
             line.setVisible(at_ns is not None)

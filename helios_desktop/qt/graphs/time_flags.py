@@ -51,7 +51,7 @@ def time_flags(
         scale: The visible time range.
         axis: The place of the time axis, which ends where the plots do.
         px: The font size.
-        pointed_ns: The time under the pointer, if any.
+        pointed_ns: The time under the pointer in epoch nanoseconds, if any.
         is_following: The range ends at the present. Otherwise the present gets no label.
     """
     theme, flags = view.theme, list[TimeFlag]()

@@ -119,7 +119,7 @@ class VisibleRange(QObject):
         """Return start and end of the range to draw, in seconds since the epoch.
 
         Args:
-            now_ns: The time at which a live range ends.
+            now_ns: The time at which a live range ends, in epoch nanoseconds.
             first_s: The time of the first data, in seconds since the epoch.
             columns: The width of the plot in pixels. A range of a fixed length moves by whole pixels.
         """
@@ -158,7 +158,7 @@ class VisibleRange(QObject):
 
 
 def length_text(length_s: int) -> str:
-    """Return `5 min`, `1 h`, or `Everything`."""
+    """Format the length of a time range, such as `5 min` for 300. `EVERYTHING` (0) returns `Everything`."""
     return {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}.get(length_s) or age_text(length_s * NS)
 
 

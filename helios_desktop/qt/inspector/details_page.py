@@ -71,6 +71,10 @@ class DetailLine(NamedTuple):
 class DetailsPage(QWidget):
     """Base class of the text pages in the side panel, which calls `refresh`. Subclasses implement `make_body`.
 
+    Args:
+        view: Supplies the shown cluster, the time and the theme.
+        title: The initial heading.
+
     Attributes:
         title: The heading that the side panel shows. The subclass sets it.
         subject: Identifies what the page is about. If it changes, the text scrolls to its beginning.
@@ -133,7 +137,7 @@ class DetailsPage(QWidget):
         self.refresh()
 
     def add_button(self, text: str, run: Callable[[], object]) -> ToolButton:
-        """Add a button below the text."""
+        """Add a button labelled `text` below the page, and return it. A click deselects any text, and calls `run`."""
         button = ToolButton(text, kind="filled")
         button.clicked.connect(self.text.clear_selection)
         button.clicked.connect(lambda _is_checked: run())
@@ -167,7 +171,10 @@ class DetailsPage(QWidget):
         return _RAW + key, shown
 
     def clock_text(self, at_ns: int) -> str:
-        """Return a clock time, even if relative times are selected, so that the user can find it in a log."""
+        """Format `at_ns` (epoch nanoseconds) as `03:12:09`, or as `23 Dec 03:12` if it is not on the view's day.
+
+        The result is a clock time even if relative times are selected, so that the user can find it in a log.
+        """
         return short_time(at_ns, self._view.now_ns, clock_style(self._view.times))
 
     def copy_text(self) -> None:
@@ -380,7 +387,12 @@ def section(title: str, *body: str) -> str:
 
 
 def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
-    """Return advice as HTML, with a link that copies each command. `shorten` is applied to the sentences only."""
+    """Return troubleshooting steps as HTML, with a link that copies each step's command.
+
+    Args:
+        items: The steps, in order.
+        shorten: Shortens the members' names in a sentence. Commands are not changed.
+    """
     found = []
     for step in items:
         found.append(cited(shorten(step.what), shorten(step.why), "etcd's instructions", step.link))
@@ -505,7 +517,7 @@ def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
 
     Args:
         at_ns: The time in epoch nanoseconds; None returns "".
-        now_ns: The current time. The date is included if `at_ns` is on another day.
+        now_ns: The current time, in the same unit. The date is included if `at_ns` is on another day.
         times: The time format. `TimeStyle.RELATIVE` selects the age.
     """
     if at_ns is None:

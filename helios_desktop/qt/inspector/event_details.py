@@ -109,7 +109,7 @@ class EventDetails(DetailsPage):
 
     @property
     def row(self) -> Row | None:
-        """The row that is shown."""
+        """The timeline row whose details the page shows, if any."""
         if self._row is None and self._number is not None and self._event is not None:
             return event_row(self._number, self._event)
         return self._row
@@ -148,7 +148,13 @@ class EventDetails(DetailsPage):
         self.redraw()
 
     def show_message(self, title: str, remark: str, message: Observation) -> None:
-        """Show a message that has no event, below a title and a remark."""
+        """Show a raw message from a server that belongs to no event, in place of the current details.
+
+        Args:
+            title: The subject of the heading, which names the message.
+            remark: The text that follows the subject; "" for none.
+            message: The message. The time at which it was received is the time of the page.
+        """
         row = Row(key=title, at_ns=message.received_ns, kind=RowKind.OTHER, type="message", subject=title, rest=remark)
         self._sample = row, message
         self.show_event(None, row)

@@ -61,7 +61,12 @@ _TEST_S: Final = 1.0
 
 
 class NodeDetails(DetailsPage):
-    """Shows the node that is open in the view."""
+    """The side panel's page with the state, advice, metrics and history of one node.
+
+    Args:
+        view: Supplies the cluster. The page follows `view.node`.
+        tasks: Runs the test behind the *Test connection* button.
+    """
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
         super().__init__(view)

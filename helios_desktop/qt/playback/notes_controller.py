@@ -88,7 +88,7 @@ def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeSty
     """Return what a new bookmark refers to, as a line for its dialog.
 
     Args:
-        at_ns: The time of the bookmark, or the start of its range.
+        at_ns: The time of the bookmark, or the start of its range, in epoch nanoseconds.
         until_ns: The end of the range; None for a single time.
         summary: The summary of the bookmarked event; "" for none. With an event, `until_ns` is ignored.
         style: The time format.

@@ -49,7 +49,7 @@ class NotesModel(TableModel[Note]):
             self.set_rows(list(notes))
 
     def cell(self, note: Note, column: int, role: int) -> Any:
-        """Return what a cell shows."""
+        """Return the text, tool tip or accessible description of `note` in a `NoteColumn`; None for other Qt roles."""
         match role:
             case Qt.ItemDataRole.DisplayRole:
                 return self._text(note, NoteColumn(column))
@@ -73,7 +73,7 @@ class NotesModel(TableModel[Note]):
 
 
 class NotesDialog(Dialog):
-    """The list of notes, beside the window."""
+    """Lists the bookmarks given to `show_notes`. Its signals ask the owner to go to, edit or remove a bookmark."""
 
     chosen = Signal(object)
     """Enter or a double click: the `Note` to go to."""

@@ -117,7 +117,10 @@ class PlaybackController:
             self._view.navigator.seek(note.at_ns)
 
     def open(self, *paths: Path) -> None:
-        """Open this recording, or these logs. Without any, ask for them."""
+        """Open and show one recording, or log files and folders, in a task. Without `paths`, ask the user for files.
+
+        The call returns at once, and is ignored while an earlier call is still in progress.
+        """
         if not self._is_opening:
             self._is_opening = True
             self._tasks.start(self._open(paths))

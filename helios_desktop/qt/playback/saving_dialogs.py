@@ -236,7 +236,7 @@ def time_span_options(
     """Return the time ranges to offer for saving. Exactly one is the default.
 
     Args:
-        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end.
+        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end, in epoch nanoseconds.
         selected: Start and end of the range that the user selected, in epoch nanoseconds, if any. It is the default.
         view: The visible range of the graphs; None to leave it out.
         style: The time format.

@@ -65,14 +65,14 @@ class SettingsController(QObject):
         )
 
     def show_mistakes(self) -> None:
-        """Show the errors in the settings file, which can be edited while the app runs."""
+        """Pass the settings file's errors to `show_error`, or "" once they are fixed. Call it after each change."""
         problem = self._settings.problem
         if problem or self._reported_problem:
             self._show_error(problem)
         self._reported_problem = problem
 
     def show_settings(self) -> None:
-        """Show the settings."""
+        """Open the settings dialog, or raise it if it is open. Return without waiting for it to close."""
         # Imported here, so that the window starts faster.
         from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
 
@@ -89,6 +89,6 @@ class SettingsController(QObject):
         bring_up(self.dialog)
 
     def show_notification_problem(self, message: str) -> None:
-        """Say in the dialog why this desktop shows no notifications; "" if it does."""
+        """Show a sentence in the settings dialog about why desktop notifications fail; "" removes the sentence."""
         self._notification_note.setText(message)
         self._notification_note.setVisible(bool(message))

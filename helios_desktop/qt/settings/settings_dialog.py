@@ -54,7 +54,7 @@ class SettingRow(QWidget):
         self._build()
 
     def show_value(self, value: Any) -> None:
-        """Show the current value."""
+        """Display the setting's `value` in the control, with the reset button if it is not the default."""
         self._value = value
         self.control.show(value)
         self.back.setVisible(value != self.setting.default)
@@ -204,7 +204,12 @@ class SettingsDialog(ModalDialog):
 
 
 class AlertTest(QWidget):
-    """A button that sends a test alert to the webhook and the command, with the result for each beside it."""
+    """A button that sends a test alert to the webhook and the command, with the result for each beside it.
+
+    Args:
+        settings: Supplies the webhook and the command at the time of the click.
+        tasks: Runs the sending in the background.
+    """
 
     def __init__(self, settings: LiveSettings, tasks: Tasks) -> None:
         super().__init__()

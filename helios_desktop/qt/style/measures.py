@@ -51,7 +51,7 @@ _WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 32, 30, 34, 168, 520, 270)
 
 
 def measures_for(width: int) -> Measures:
-    """Return the sizes for a window of this width."""
+    """Return the font and layout sizes for a window that is `width` pixels wide."""
     return _scaled_measures(_SMALL if width < 1_920 else _LARGE if width < WIDE_PX else _WIDE, text_scale())
 
 
@@ -69,5 +69,5 @@ def text_scale() -> float:
 
 
 def scaled(px: float) -> int:
-    """Return a size that grows with the system's font."""
+    """Return `px` multiplied by `text_scale()`, the factor of the system's font size, in whole pixels."""
     return round(px * text_scale())

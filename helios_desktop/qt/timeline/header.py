@@ -67,7 +67,7 @@ class TimelineHeader(QWidget):
     changed = Signal()
     """The filter has changed, or the chips that are chosen."""
     left = Signal()
-    """The user pressed a key that leads to the list."""
+    """The user left the search field with Down, Enter or Escape. The owner should focus the list."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -94,7 +94,7 @@ class TimelineHeader(QWidget):
         self._show_filter()
 
     def clear(self) -> None:
-        """Remove the filter, and choose no chip."""
+        """Clear the search filter, and uncheck all buttons that filter by kind of row."""
         self.choose(EventFilter())
         self.chips.choose()
 

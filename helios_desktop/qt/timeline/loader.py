@@ -83,7 +83,7 @@ class Pager:
         return self._page([*added[::-1], *shown.rows], shown.has_older)._replace(has_newer=len(added) == STEP)
 
     def around(self, at_ns: int) -> Page:
-        """Return up to `STEP` rows on each side of a time."""
+        """Return a page with up to `STEP` matching rows on each side of `at_ns` (epoch nanoseconds)."""
         rows = self._timeline.around(self._query, at_ns, STEP)
         later = sum(row.at_ns > at_ns for row in rows)
         return self._page(rows, len(rows) - later == STEP)._replace(has_newer=later == STEP)

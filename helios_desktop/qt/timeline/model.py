@@ -46,7 +46,7 @@ class TimelineModel(QAbstractListModel):
 
     about_to_change = Signal()
     changed = Signal()
-    """These two enclose all insertions and removals of one `show`."""
+    """`show` has finished inserting and removing lines. `about_to_change` is emitted before it begins."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -100,7 +100,7 @@ class TimelineModel(QAbstractListModel):
                     self.endMoveRows()
 
     def toggle(self, line: Line) -> None:
-        """List the rows of a grouped line, or hide them again."""
+        """Expand or collapse the group of repeated rows that `line`, an element of `lines`, stands for."""
         keys = {row.key for row in line.grouped}
         self._opened = self._opened - keys if line.is_open else self._opened | keys
         self.show(self._groups)
@@ -130,7 +130,7 @@ class TimelineModel(QAbstractListModel):
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable if is_row else Qt.ItemFlag.NoItemFlags
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return a line as text, with full names."""
+        """Return a line's text for Qt's display, accessibility or tool tip role; None for other roles."""
         line = self.lines[index.row()]
         if role == Qt.ItemDataRole.DisplayRole:
             return line.heading or line.row.text
@@ -139,6 +139,6 @@ class TimelineModel(QAbstractListModel):
         return plain_tip(self.text_of(line.row)) if role == Qt.ItemDataRole.ToolTipRole and not line.heading else None
 
     def text_of(self, row: Row) -> str:
-        """Return a row with its date, its time and its duration."""
+        """Return a row as one line of plain text: date and time, sentence, and duration if any."""
         at = date_time_text(row.at_ns, clock_style(self._view.times), digits=3, with_zone=True)
         return "  ".join(filter(None, (f"by {at}" if row.is_by_then else at, row.text, row.duration)))

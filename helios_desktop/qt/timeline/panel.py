@@ -37,6 +37,8 @@ SpanNs = tuple[int, int]
 class TimelinePanel(QWidget):
     """The timeline with its header. It is not refreshed while hidden. Call `close_files` before the event loop ends.
 
+    All times are in epoch nanoseconds.
+
     Args:
         view: Supplies the cluster or recording.
         tasks: Runs the loading and the exports.
@@ -119,7 +121,11 @@ class TimelinePanel(QWidget):
         return self.page.incidents
 
     def read(self, number: int) -> Event | None:
-        """Return an event from memory or from the file; None if it was deleted."""
+        """Return the event `number` (see `Row.event`) from memory, or else with a blocking read of the file.
+
+        Returns:
+            The event; None if it was deleted or the file cannot be read.
+        """
         live = self._origin[1]
         event = None if live is None else live.log.get(number)
         if event is None and self._file is not None:
@@ -195,7 +201,7 @@ class TimelinePanel(QWidget):
             view.navigator.open_incident(found[0 if step > 0 and from_ns is not None else -1])
 
     def open_export(self) -> ExportDialog | None:
-        """Open the export dialog; None if there is nothing to export."""
+        """Open and return the export dialog for `query`, without waiting; None if no cluster or file is shown."""
         if self._view.source is None:
             return None
         dialog = ExportDialog(self._view, self._tasks, self.query, self)

@@ -89,14 +89,18 @@ class RowList(QListView):
         return False
 
     def scroll_to(self, at_ns: int) -> None:
-        """Bring the row that is nearest to a time into the middle."""
+        """Centre the loaded row that is nearest to `at_ns` (epoch nanoseconds). No further rows are loaded."""
         lines = self._model.lines
         if lines:
             place = min(range(len(lines)), key=lambda place: abs(lines[place].row.at_ns - at_ns))
             self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
 
     def point(self, at_ns: int | None) -> None:
-        """Highlight the visible row nearest to a time. None, or a time outside the visible rows, highlights no row."""
+        """Highlight the visible row that is nearest to a time.
+
+        Args:
+            at_ns: The time in epoch nanoseconds. None, or a time outside the visible rows, highlights no row.
+        """
         keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, None
         if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
             nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
@@ -123,7 +127,7 @@ class RowList(QListView):
             button.move((self.width() - button.width()) // 2, top)
 
     def show_notice(self, text: str) -> None:
-        """Write why there are no rows; "" if there are some."""
+        """Show a placeholder sentence that explains why the list is empty. Pass "" once the list has rows."""
         if text != self.accessibleDescription():
             self.setAccessibleDescription(text)
             self.viewport().update()

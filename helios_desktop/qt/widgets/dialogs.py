@@ -50,7 +50,7 @@ Index = QModelIndex | QPersistentModelIndex
 
 
 def resize_to_screen(window: QWidget, width: int, height: int) -> None:
-    """Resize a window, but not beyond its screen."""
+    """Resize a window to `width` by `height` pixels, limited to the available area of its screen."""
     window.resize(QSize(width, height).boundedTo(window.screen().availableSize() - _FRAME))
 
 
@@ -78,7 +78,13 @@ def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
 
 
 class FilesDialog(QFileDialog):
-    """Asks for several files, or for a folder. As with `file_to_open`, the caller must handle a missing one."""
+    """A dialog that asks for several files or a folder. The caller must handle chosen paths that do not exist.
+
+    Args:
+        parent: A widget of the window that the dialog belongs to.
+        title: The text of the title bar.
+        mode: `ExistingFiles` for files, or `Directory` for a folder.
+    """
 
     def __init__(
         self, parent: QWidget, title: str, mode: QFileDialog.FileMode = QFileDialog.FileMode.ExistingFiles
@@ -87,7 +93,7 @@ class FilesDialog(QFileDialog):
         self.setFileMode(mode)
 
     def accept(self) -> None:
-        """Close without Qt's message box if a file is missing."""
+        """Accept the selection, even if a file is missing, in which case Qt would show a blocking message box."""
         if all(map(QFileInfo.exists, self.selectedFiles())):
             super().accept()
         else:
@@ -178,7 +184,14 @@ class Dialog(QDialog):
 
 
 class ModalDialog(Dialog):
-    """A `Dialog` that blocks the input to its window."""
+    """A `Dialog` that blocks the input to its window.
+
+    Args:
+        title: The text of the title bar.
+        parent: A widget of the window to block.
+        width: In pixels, usually `NARROW`, `MEDIUM` or `WIDE`.
+        height: In pixels, for a body that scrolls by itself; 0 to fit the dialog to its content.
+    """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
         super().__init__(title, parent, width, height)

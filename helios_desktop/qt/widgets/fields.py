@@ -147,7 +147,7 @@ class SearchField(QLineEdit):
     """A search field above a list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
 
     left = Signal()
-    """The user pressed a key that leads to the list."""
+    """The user pressed Down or Enter, or Escape in the empty field. The owner should focus the list."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Handle keys."""

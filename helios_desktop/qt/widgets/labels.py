@@ -37,7 +37,7 @@ class ElidedLabel(QLabel):
     A cut line is shown whole in the tool tip, unless the owner has set another tool tip.
 
     Args:
-        kind: Selects a rule of the style sheet, as in `make_label`.
+        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
     """
 
     def __init__(self, kind: str) -> None:
@@ -60,7 +60,7 @@ class ElidedLabel(QLabel):
         )
 
     def show_line(self, line: str) -> None:
-        """Show this line."""
+        """Set the label's text to one line, which is cut with an ellipsis if it does not fit."""
         if line != self.text():
             _set_text(self, line)
             self.setAccessibleName(line)
@@ -84,7 +84,12 @@ class ElidedLabel(QLabel):
 
 
 class Text(ElidedLabel):
-    """An `ElidedLabel` that asks the layout for the full width of its text, but can shrink."""
+    """An `ElidedLabel` that asks the layout for the full width of its text, but can shrink.
+
+    Args:
+        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+        weight: The font weight that `display` applies.
+    """
 
     def __init__(self, kind: str = "", weight: QFont.Weight = QFont.Weight.Normal) -> None:
         super().__init__(kind)
@@ -92,7 +97,7 @@ class Text(ElidedLabel):
         self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Preferred)
 
     def display(self, line: str, px: int = BODY) -> None:
-        """Show this line in this font size."""
+        """Show one line of plain text. `px` is the font size in pixels, before scaling with the system's font."""
         show_font(self, px, self.weight)
         self.show_line(line)
 

@@ -175,7 +175,7 @@ def draw_graph(
 
 
 def round_axis_top(value: float) -> float:
-    """Return the end of an axis for values up to this one: 1, 2, 4, 5 or 10 times a power of ten."""
+    """Round `value` up to 1, 2, 4 or 5 times a power of ten, for the top of an axis. Return 1 for 0 or less."""
     power = 1.0
     while power * 10 < value:
         power *= 10

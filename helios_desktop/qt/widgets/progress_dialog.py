@@ -18,7 +18,12 @@ _STEPS: Final = 1_000
 
 
 class ProgressDialog(ModalDialog):
-    """A progress bar and *Cancel* for one job, started with `run` or `follow`. Closing the dialog cancels the job."""
+    """A progress bar and *Cancel* for one job, started with `run` or `follow`. Closing the dialog cancels the job.
+
+    Args:
+        title: The text of the title bar, such as "Reading logs".
+        parent: A widget of the window that the dialog blocks.
+    """
 
     def __init__(self, title: str, parent: QWidget) -> None:
         super().__init__(title, parent, _WIDTH)
@@ -50,7 +55,7 @@ class ProgressDialog(ModalDialog):
             work: Is given a function to call with the bytes done and the total bytes.
 
         Returns:
-            The result of `work`; None if the user cancels it.
+            The result of `work`; None if the user cancels it. Exceptions from `work` propagate.
         """
 
         def on_progress(done: int, _total: int) -> None:
@@ -73,6 +78,8 @@ class ProgressDialog(ModalDialog):
 
     async def run(self, work: Callable[[Progress, IsCancelled], T], should_stop: IsCancelled) -> T:
         """Run `work` in a thread, return its result, and delete the dialog. The dialog only opens after `DELAY_MS`.
+
+        Cancelling only asks `work` to stop. Exceptions from `work` propagate.
 
         Args:
             work: Is given a function to call with its progress from 0 to 1, and a function that returns whether to

@@ -11,7 +11,11 @@ Row = TypeVar("Row")
 
 
 class TableModel(QAbstractTableModel, Generic[Row]):
-    """One object per row, and one title per column. Subclasses implement `cell`."""
+    """Base class of table models with one object per row. Subclasses implement `cell`; `set_rows` fills the table.
+
+    Args:
+        *titles: The column headings, from left to right.
+    """
 
     def __init__(self, *titles: str) -> None:
         super().__init__()
@@ -29,7 +33,13 @@ class TableModel(QAbstractTableModel, Generic[Row]):
         return self.rows[index.row()] if 0 <= index.row() < len(self.rows) else None
 
     def cell(self, row: Row, column: int, role: int) -> Any:
-        """Return the data of a cell for one of Qt's roles, or None."""
+        """Return the data of a cell; None if it has no data for `role`. Subclasses must implement this.
+
+        Args:
+            row: One of the objects given to `set_rows`.
+            column: The index of the column, from 0.
+            role: A `Qt.ItemDataRole`.
+        """
         raise NotImplementedError
 
     def alignment(self, _column: int) -> Qt.AlignmentFlag:

@@ -43,7 +43,7 @@ class WritingError(Exception):
     """No file was written.
 
     Args:
-        message: A sentence for the user.
+        message: A sentence for the user, such as "This is the open recording. Choose another name."
         is_cancelled: The user cancelled, so the message is not shown as an error.
     """
 
@@ -218,7 +218,7 @@ class WritingDialog(ModalDialog):
         self._show_message("This file already exists." if replaces else "")
 
     def choose_file(self) -> QFileDialog:
-        """Open a file dialog that fills in `path`."""
+        """Open and return a file dialog, without waiting. The chosen name goes into the text field `path`."""
         dialog = QFileDialog(self, self.windowTitle(), self.path.text())
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix(Path(self.path.text()).suffix.removeprefix("."))

@@ -34,7 +34,7 @@ _IN_FRONT: Final = {
 
 
 def action_context(view: ViewContext) -> ActionContext:
-    """Return what decides which actions are available."""
+    """Return a snapshot of what `view` shows (live, replay, demo), which decides which menu actions are enabled."""
     source, monitor, shown = view.source, view.monitor, view.navigator.shown
     is_incident = isinstance(shown, Live) and shown.incident is not None
     return ActionContext(
@@ -51,7 +51,13 @@ def action_context(view: ViewContext) -> ActionContext:
 
 
 def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterator[Action]:
-    """Yield the actions that do not belong to one of the panels."""
+    """Yield the window-wide menu actions, such as *Pause*, *Next incident* and *Quit*.
+
+    Args:
+        window: The window to close or to show in full screen.
+        view: The view to pause, resume or close.
+        panels: The page whose side panel, timeline and layout the actions control.
+    """
     navigator = view.navigator
     yield Action(
         "view.hold",

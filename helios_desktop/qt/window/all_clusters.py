@@ -222,7 +222,12 @@ class IncidentButton(RowButton):
 
 
 class ClusterCard(RowButton):
-    """The state of one cluster, its nodes and its commits. The amount of colour is the severity."""
+    """The clickable card of a cluster on the *All clusters* page, with its health, nodes and commit rate.
+
+    Args:
+        view: Supplies the theme and the time format.
+        opened: The cluster, whose current state each `refresh` shows.
+    """
 
     def __init__(self, view: ViewContext, opened: OpenCluster) -> None:
         super().__init__()
@@ -242,7 +247,7 @@ class ClusterCard(RowButton):
         self.setLayout(vbox(top, title, self._sentence, None, self._rows, commits, gap=_GAP, margins=margins))
 
     def refresh(self) -> None:
-        """Update what has changed."""
+        """Update the card and `summary` from the cluster's current state."""
         summary = self.summary = summary_of(self._opened, self._problems, self._view)
         theme, measures, headline = self._view.theme, measures_for(self.window().width()), summary.headline
         band, is_plain = theme.band(summary.level), summary.level is Health.HEALTHY
@@ -307,7 +312,7 @@ class ClusterCard(RowButton):
 
 
 def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
-    """Return the incidents that are in memory, oldest first."""
+    """Return the latest version of each incident in a cluster's memory, oldest first; empty without a monitor."""
     if opened.monitor is None:
         return []
     log = opened.monitor.log

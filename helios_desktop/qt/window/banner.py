@@ -51,7 +51,7 @@ class Banner(QFrame):
     reconnect_requested = Signal()
     sign_in_requested = Signal()
     gateways_added = Signal(str)
-    """The user entered the addresses of other gateways of the cluster."""
+    """The user entered the addresses of other gateways of the cluster. The argument is the text as typed."""
     gateway_dropped = Signal(str)
     """The user no longer wants to watch the gateway with this name."""
 
@@ -113,7 +113,11 @@ class Banner(QFrame):
             self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
-        """Warn about clusters in the background that are not monitored until the user signs in. Pass all open ones."""
+        """Warn if a cluster other than the shown one needs the user to sign in.
+
+        Args:
+            clusters: All open clusters, with or without the shown one.
+        """
         signed_out = [
             other for other in clusters if other is not self._view.navigator.cluster and _is_signed_out(other)
         ]

@@ -52,7 +52,7 @@ class NodeFault(NamedTuple):
     key: str = "node"
 
     def command(self, node: str) -> Command:
-        """Return the command that begins the fault."""
+        """Return the demo command that injects this fault into the node with the ID `node`. Nothing is sent."""
         return {**self.begin, self.key: [node] if self.key == "nodes" else node}
 
 

@@ -376,7 +376,7 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
         state: The state of the cluster.
         health: The assessment of `state` at `now_ns`.
         problem: The worst connection problem, if any. The sentence names it if the health is unknown.
-        now_ns: The time up to which the duration is counted.
+        now_ns: The time up to which the duration is counted, in epoch nanoseconds.
     """
     text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:

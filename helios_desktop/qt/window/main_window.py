@@ -203,7 +203,10 @@ class MainWindow(QMainWindow):
         self._connect_controller.sign_in_now(config)
 
     def follow_link(self, link: str) -> None:
-        """Ask whether to connect to the address in a link. If the link is invalid, show why."""
+        """Ask the user whether to connect to a link such as `helios://gw1:8443`.
+
+        An invalid link is reported in the banner, and raises no error.
+        """
         try:
             self._connect_controller.ask_about(address_in(link))
         except LinkError as error:

@@ -62,7 +62,7 @@ class Panels(QWidget):
     """
 
     why_requested = Signal()
-    """The user asked why the cluster is as it is, or for the panel of the past incident."""
+    """The user asked for the *Why?* page, which explains the cluster's health or the shown past incident."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -107,7 +107,7 @@ class Panels(QWidget):
         self.inspector.show_event(self.selected, self.inspector.row)
 
     def add_to_pacer(self, pacer: Pacer) -> None:
-        """Register the panels with the pacer."""
+        """Make `pacer` refresh the header, the banner and the panels of this page. Call it once."""
         # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
         pacer.add(self.header, self.header.refresh)
         pacer.add(self.header, self.banner.refresh)
@@ -218,7 +218,7 @@ class Panels(QWidget):
             self._share_height()
 
     def close_files(self) -> None:
-        """Close the files from which events are read."""
+        """Close the files that the timeline and the graphs read. Call it when the window shuts down."""
         self.timeline.close_files()
         self.charts.close_files()
 

@@ -31,7 +31,7 @@ class Peak(NamedTuple):
 
 
 def peak_of(graph: GraphRow) -> Peak:
-    """Return the peak of a graph in its time range."""
+    """Describe the highest value of any line in the graph's time range; an empty `Peak` if there is none or it is 0."""
     row = max(graph.legend_rows(None), key=lambda row: row.peak or 0, default=None)
     if row is None or not row.peak:
         return Peak()

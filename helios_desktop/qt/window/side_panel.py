@@ -57,11 +57,11 @@ class SidePanel(QFrame):
         self._stack.addWidget(page)
 
     def is_open(self, key: str) -> bool:
-        """Whether this page is shown."""
+        """Return whether the panel is open and shows the page that was added under `key`."""
         return not self.isHidden() and self._stack.currentWidget() is self._pages[key]
 
     def open(self, key: str) -> None:
-        """Show this page."""
+        """Show the panel with the page that was added under `key`. An unknown key raises `KeyError`."""
         self._stack.setCurrentWidget(self._pages[key])
         self.show()
         self.fit_to_window(self.window().width())
@@ -77,7 +77,7 @@ class SidePanel(QFrame):
         self.closed.emit(key)
 
     def toggle(self, key: str) -> None:
-        """Open this page, or close it."""
+        """Open the page that was added under `key`, or hide the panel if that page is already shown."""
         if self.is_open(key):
             self.close_page()
         else:

@@ -132,7 +132,7 @@ class StartPage(QWidget):
             self._arrange()
 
     def offer_undo(self, removed: SavedCluster | None) -> None:
-        """Offer to restore the cluster that was removed last; None if there is none."""
+        """Show the *Undo* button for `removed`, the saved cluster that was removed last; None withdraws the offer."""
         self.undo.show_parts("" if removed is None else f"Undo: remove “{removed.name}”", "")
         self.undo.setShortcut(QKeySequence(QKeySequence.StandardKey.Undo))  # a new text resets it
         self._show_parts()
@@ -142,12 +142,12 @@ class StartPage(QWidget):
         (self.saved_clusters[0] if self.saved_clusters else self.demo).setFocus()
 
     def set_busy(self, is_busy: bool) -> None:
-        """Disable all choices while one is being carried out."""
+        """Disable the buttons that open a cluster, a recording or the demo if `is_busy`; otherwise enable them."""
         for button in (*self._choices, self.connect_all, self.example, *self.saved_clusters, *self.recordings):
             button.setEnabled(not is_busy)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str = "") -> None:
-        """List the saved clusters. `problem` says why they cannot be read."""
+        """List the saved clusters. `problem` says why they cannot be read; "" if they can."""
         if (saved_clusters, problem) == self._listed:
             return  # so that the focused row keeps the focus
         self._listed = saved_clusters, problem

@@ -37,7 +37,11 @@ _DAY_NS: Final = 86_400 * NS
 
 
 class TopicSwitch(Switch):
-    """A row with a switch, the name and contents of its topic, and `traffic`: whether its messages arrive."""
+    """A row with the subscription switch of `topic`, its name and its description. The owner connects the switch.
+
+    Attributes:
+        traffic: The text last given to `show_traffic`, such as `12 per minute`.
+    """
 
     def __init__(self, topic: Topic) -> None:
         super().__init__()
@@ -234,7 +238,7 @@ class SubscriptionsButton(ToolButton):
 def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
     """Return the rate of a periodic topic over all gateways, such as `12 per minute`.
 
-    Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
+    Without a rate, return the age of the topic's last data at `now_ns` (epoch nanoseconds), or `no messages yet`.
     """
     observers = active_observers(state)
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)

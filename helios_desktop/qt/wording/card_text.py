@@ -100,7 +100,7 @@ def cards_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: Tim
     Args:
         state: The state of the cluster.
         health: The assessment of `state` at `now_ns`.
-        now_ns: The time up to which ages are counted.
+        now_ns: The time up to which ages are counted, in epoch nanoseconds.
         times: The time format.
     """
     members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
@@ -197,7 +197,7 @@ def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: b
     Args:
         node: The node. Its uptime is shown as unknown if it is stopped.
         state: Supplies the last report of the node's gateway.
-        now_ns: The time to count up to.
+        now_ns: The time to count up to, in epoch nanoseconds.
         is_old: The node's reports are known to be stale.
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)

@@ -154,6 +154,10 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
 
     Any message counts as a status if the status subscription is off, or if the gateway reports its node as down. The
     result is False for `stale_after_ns` after the subscription was turned on again.
+
+    Args:
+        observer: The state of the connection to one server.
+        now_ns: The current time in epoch nanoseconds; in a replay, the shown time.
     """
     last_report_ns = (
         observer.connection.opened_ns
@@ -182,7 +186,12 @@ def is_connecting(observer: ObserverState) -> bool:
 
 
 def connection_rank(observer: ObserverState, now_ns: int) -> int:
-    """Return how bad the state of a connection is, for comparisons: from 0 (live) to 6 (such as rejected)."""
+    """Return how bad the state of a connection is, as a sort key from 0 (live without a problem) to 6 (worst).
+
+    Args:
+        observer: The state of the connection to one server.
+        now_ns: The time at which staleness is judged, in epoch nanoseconds; in a replay, the shown time.
+    """
     match observer.connection.phase:
         case Phase.REJECTED:
             return 6
@@ -329,7 +338,11 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
         return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
 
     def countdown(self, now_ns: int) -> str:
-        """Return `Attempt 3 in 12 s`; "" if no attempt is scheduled."""
+        """Return the wait for the next retry, such as `Attempt 3 in 12 s`; "" if no retry is scheduled.
+
+        Args:
+            now_ns: The time to count from, in epoch nanoseconds.
+        """
         connection = self.observer.connection
         if connection.phase is not Phase.BACKOFF or connection.retry_at_ns is None:
             return ""
@@ -338,7 +351,10 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
 
 class ProblemTracker:
-    """Remembers the last cause of each connection, so that the next attempt does not hide it."""
+    """Picks the connection problem to show for one cluster. Keep one instance, and call `update` on each refresh.
+
+    It remembers why each connection last failed, so that the problem stays visible during a retry.
+    """
 
     def __init__(self) -> None:
         self._known: dict[str, Failure] = {}

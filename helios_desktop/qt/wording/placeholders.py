@@ -22,7 +22,7 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: int) 
     Args:
         graph: Supplies its topic, and its own reason in case the connections work.
         state: Supplies the connections and their subscriptions.
-        now_ns: The shown time, at which the connections are judged.
+        now_ns: The shown time in epoch nanoseconds, at which the connections are judged.
     """
     observers, topic = active_observers(state), graph.topic or Topic.STATUS
     if not observers:

@@ -101,7 +101,7 @@ def may_exist(path: Path) -> bool:
 
 
 class AccountDatabase:
-    """Reads and writes the account file.
+    """Reads and writes the SQLite account file at `path`, which is opened at the first use. Calls block.
 
     Thread-safe. All methods can raise `AccountFileError`; call `close` at the end.
     """
@@ -202,7 +202,10 @@ class AccountDatabase:
             return connection.execute("SELECT username, address FROM login ORDER BY rowid").fetchall()
 
     def save_login(self, username: str, address: str) -> None:
-        """Save the address of a login. The last `MAX_ADDRESSES` addresses of each user are kept."""
+        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+
+        The last `MAX_ADDRESSES` addresses of each user are kept. Blocks, and raises `AccountFileError` on failure.
+        """
         with self._locked_connection() as connection:
             connection.execute("BEGIN IMMEDIATE")
             with connection:
@@ -422,7 +425,7 @@ class AccountFile:
             return []
 
     async def save_login(self, username: str, address: str) -> None:
-        """Save the address of a login. Errors are logged."""
+        """Store, in a thread, that a user has logged in from `address` (a `rate_key`). Errors are only logged."""
         try:
             await asyncio.to_thread(self._database.save_login, username, address)
         except AccountFileError as error:
@@ -496,6 +499,9 @@ class DemoOrStoredAccounts:
         return self._file.logins()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Save the address of a login, unless it used a demo account."""
+        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+
+        Does nothing while the demo accounts are in use. Errors are only logged.
+        """
         if not self.is_demo():
             await self._file.save_login(username, address)

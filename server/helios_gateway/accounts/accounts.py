@@ -71,7 +71,7 @@ class Passwords:
             return False
 
     def is_outdated(self, hashed: str) -> bool:
-        """Return whether the hash was created with other parameters."""
+        """Return whether a stored hash has other argon2 parameters than `hash` uses now, and should be replaced."""
         return self._hasher.check_needs_rehash(hashed)
 
     def _create_dummy_hash(self) -> str:
@@ -147,7 +147,10 @@ class Accounts(Protocol):
         """Return username and address of earlier logins, oldest first. Blocks, and never raises."""
 
     async def save_login(self, username: str, address: str) -> None:
-        """Save the address of a login, if the accounts are stored. Never raises."""
+        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+
+        Does nothing for accounts that exist only in memory. Never raises.
+        """
 
 
 class FixedAccounts:

@@ -36,9 +36,15 @@ def rate_key(host: str) -> str:
 
 
 def forwarded_for(chain: str) -> str | None:
-    """Return the client's address from X-Forwarded-For: the last one that is not loopback, or None.
+    """Return the client's IP address from X-Forwarded-For: the last entry that is not loopback, without its port.
 
-    The addresses before it are sent by the client, so they cannot be trusted.
+    The entries before it are sent by the client, so they cannot be trusted.
+
+    Args:
+        chain: The header's value, such as "203.0.113.7, 127.0.0.1".
+
+    Returns:
+        The address; None if there is no such entry, or if it is not an IP address.
     """
     for entry in reversed(chain.split(",")):
         host = _without_port(entry.strip())

@@ -96,7 +96,10 @@ class Connections:
         return True
 
     def end_handshake(self, host: str) -> None:
-        """Stop counting a connection as a handshake: it is now an open connection, or closed."""
+        """Stop counting a TLS handshake from the IP address `host`, whether it has succeeded or failed.
+
+        Call this exactly once for each `begin_handshake` that returned True, with the same `host`.
+        """
         address = rate_key(host)
         self._handshake_count -= 1
         self._handshakes_by_address[address] -= 1
@@ -361,7 +364,11 @@ class Port:
         return f"{'http' if self._tls is None else 'https'}://{host}:{self.number}"
 
     async def open(self) -> None:
-        """Start listening. Raises `PortError`."""
+        """Bind the port and return; requests are served in the background until `close`. Does nothing if it is open.
+
+        Raises:
+            PortError: The port cannot be opened, for example because it is in use.
+        """
         if self._server is not None or self._accepting is not None:
             return
         listener = _listen(self.host, self.number)

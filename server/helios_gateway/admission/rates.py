@@ -40,12 +40,15 @@ class LeakyBucket:
     def level(self, now_s: float) -> float:
         """Return how many requests are in the bucket, which drains by `rate.per_s` per second down to 0.
 
-        Nothing is counted. `now_s` must be by the same clock as in `add`.
+        Nothing is counted. `now_s` is the current time, by the same monotonic clock as in `add`.
         """
         return max(0.0, self._level - max(0.0, now_s - self._at_s) * self.rate.per_s)
 
     def add(self, now_s: float) -> float:
-        """Count one request, and return the new level. It is at most `burst` if the sender keeps to its rate."""
+        """Count one request at the monotonic time `now_s`, and return how many requests are now in the bucket.
+
+        The bucket drains by `rate.per_s` per second. A result above `rate.burst` means that the rate is exceeded.
+        """
         self._level = self.level(now_s) + 1.0
         # If the clock goes back, the same period must not leak twice.
         self._at_s = max(self._at_s, now_s)
@@ -70,7 +73,7 @@ class RateLimiter(Generic[K]):
 
         Args:
             key: The sender of the request.
-            now_s: The current time, by the same clock in all calls.
+            now_s: The current time, by the same monotonic clock in all calls.
             reserve: The part of the burst that this request cannot use, in requests.
         """
         bucket = self._buckets.get(key)
@@ -80,7 +83,12 @@ class RateLimiter(Generic[K]):
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:
-        """Count a request and return 0 if it is allowed. Otherwise count nothing, and return the seconds to wait."""
+        """Count a request and return 0 if it is allowed. Otherwise count nothing, and return the seconds to wait.
+
+        Args:
+            key: The sender of the request, such as an address.
+            now_s: The current time, by the same monotonic clock in all calls.
+        """
         wait_s = self.wait_s(key, now_s)
         if wait_s:
             return wait_s
@@ -130,12 +138,12 @@ class FailureBackoff(Generic[K]):
         self._failures: OrderedDict[K, _Failures] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float) -> float:
-        """Return how long the key must still wait; 0 if it can try now."""
+        """Return the seconds from the monotonic time `now_s` until `key` can try again; 0 if it can try now."""
         failed = self._failures.get(key)
         return 0.0 if failed is None else max(0.0, failed.until_s - now_s)
 
     def add_failure(self, key: K, now_s: float) -> None:
-        """Count a failed attempt, and start the key's next wait at `now_s`, by the same clock as in `wait_s`."""
+        """Count a failed attempt of `key`, and start its next wait at `now_s`, the current monotonic time."""
         failed = self._failures.get(key)
         if failed is None or now_s - failed.until_s > self._policy.longest_s:
             failed = self._failures[key] = _Failures(0, now_s)

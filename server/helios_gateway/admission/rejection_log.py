@@ -19,9 +19,14 @@ class _LogThrottle:
 
 
 class RejectionLog:
-    """Counts rejections, and logs at most one per second and category. `now_s` returns the time of a monotonic clock.
+    """Counts rejected connections, requests and messages, and logs at most one per second and category.
 
-    `who` and `why` are logged unchanged. They must not contain user input: people type passwords into the wrong field.
+    The texts passed to the methods are logged unchanged. They must not contain user input: people type passwords into
+    the wrong field.
+
+    Args:
+        metrics: The counters to increment.
+        now_s: Returns the time of a monotonic clock.
     """
 
     def __init__(self, metrics: Metrics, now_s: Callable[[], float]) -> None:
@@ -35,7 +40,7 @@ class RejectionLog:
         Args:
             reason: The label in `Metrics.refused`.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The explanation for the log.
+            why: A clause for the log, without user input, such as "too many new connections".
         """
         self.metrics.refused[reason] += 1
         self._log_throttled(f"refused {reason}", who, why)
@@ -46,7 +51,7 @@ class RejectionLog:
         Args:
             reason: The label in `Metrics.abused`.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The explanation for the log.
+            why: A clause for the log, without user input, such as "it sends malformed messages".
         """
         self.metrics.abused[reason] += 1
         self._log_throttled(f"abused {reason}", who, why)
@@ -57,7 +62,7 @@ class RejectionLog:
         Args:
             reason: "limited" for a rate limit or a backoff, "busy" for a full queue.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The explanation for the log.
+            why: A clause for the log, without user input, such as "too many logins".
         """
         self.metrics.logins[reason] += 1
         self._log_throttled(f"login {reason}", who, why)

@@ -29,7 +29,12 @@ class ConfigError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ConfigArgument:
-    """A value from the command line or the environment, and the name of its option or variable."""
+    """A value from the command line or the environment that overrides a key of the configuration.
+
+    Attributes:
+        name: The option or variable, for error messages, such as "--port" or "HELIOS_GATEWAY_SERVER_PORT".
+        value: The value, which `read_config` checks against the key's type.
+    """
 
     name: str
     value: Any

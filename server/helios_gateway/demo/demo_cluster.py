@@ -70,5 +70,5 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
 
 
 def why_no_demo(error: OSError) -> str:
-    """Return the sentence for an error of `demo_cluster`."""
+    """Return "The demo cluster cannot start: REASON." for an error that `demo_cluster` has raised."""
     return f"The demo cluster cannot start: {error.strerror or error}."

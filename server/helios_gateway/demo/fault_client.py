@@ -34,6 +34,8 @@ class DemoClient:
     async def fault(self, fault: Mapping[str, object]) -> None:
         """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. `simulation.engine.faults` has all kinds.
 
+        Logs in if needed, and waits up to `FAULT_TIMEOUT_S` for each HTTP response.
+
         Raises:
             DemoError: The gateway is unreachable, or has rejected the fault. The text is a message for the user.
         """

@@ -30,7 +30,7 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
 
     Args:
         state: The monitor's current state.
-        now_ns: The current time, from `Monitor.now_ns`.
+        now_ns: The current time since the epoch, from `Monitor.now_ns`.
     """
     health = assess(state, now_ns)
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
@@ -46,7 +46,7 @@ def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
 
     Args:
         status: The recording status of a running monitor. None means that another process is recording.
-        now_ns: The time of the monitor's last observation.
+        now_ns: The time of the monitor's last observation, in nanoseconds since the epoch.
     """
     if status is None:
         return "Another process is recording this cluster. Stop it, or run this recorder as another user."

@@ -61,7 +61,15 @@ def _role(state: ClusterState, running: Collection[str], node: str) -> str:
 
 
 def measured_latency(report: MemberReport, now_ns: int) -> Latency | None:
-    """Return a `latency` body from recent measurements, for a member that reports no RPC latency; None without any."""
+    """Build the body of a `latency` message for a member that reports no RPC latency itself.
+
+    Args:
+        report: What the monitor knows about the member.
+        now_ns: The current time since the epoch, to leave out old entries of `report.measurements`.
+
+    Returns:
+        Statistics for status requests, peer round trips and each kind of write; None if there are no samples.
+    """
     recent = [measurement for measurement in report.measurements if now_ns - measurement.at_ns <= _RECENT_NS]
     samples_ms = {
         "status_request": [

@@ -18,7 +18,7 @@ class Check(StrEnum):
 
     @property
     def is_required(self) -> bool:
-        """Whether the gateway is not ready without it. Without NATS, it still works alone."""
+        """Whether a failure of this check makes the gateway not ready. False only for SHARING: NATS is optional."""
         return self is not Check.SHARING
 
 

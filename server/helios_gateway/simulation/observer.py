@@ -32,7 +32,10 @@ class SimulationObserver:
         cluster.listen(self._on_notice)
 
     def send_status(self, node: str) -> None:
-        """Observe the status of a node, or the error of one that is stopped."""
+        """Pass a `status` message of the named node to `on_observation`, or an `error` if the node is stopped.
+
+        The first call for a node reports a live connection before that, and starts to forward the node's events.
+        """
         if node not in self._nodes:
             self._nodes.add(node)
             self._on_observation(connection_observation(node, 0, self._now_ns(), ConnectionChange(Phase.LIVE)))
@@ -52,7 +55,7 @@ class SimulationObserver:
         self._on_observation(Observation(node, 0, now_ns, Kind.FRAME, encode(message).decode()))
 
     def disconnect(self) -> None:
-        """Observe nothing more until the next `send_status`."""
+        """Stop forwarding each node's events until the next `send_status` for it. No disconnection is reported."""
         self._nodes.clear()
 
     def _on_notice(self, notice: Notice) -> None:

@@ -142,7 +142,10 @@ class SimulatedAdmin:
         self._wall_ns = wall_ns
 
     def status(self, node: str) -> JsonObject:
-        """Return the nested status. Unlike in the Go gateway, followers name their leader."""
+        """Return the REST status of the member named `node`. Unlike in the Go gateway, followers name their leader.
+
+        The keys are `node`, `leader`, `indices`, `peers`, `uptime`, `uptime_stats`, `snapshot` and `custom_metrics`.
+        """
         view = self._view(node)
         now_s = self._now_s()
         addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
@@ -158,7 +161,12 @@ class SimulatedAdmin:
         }
 
     def latency(self, node: str) -> JsonObject:
-        """Return the latency to each peer and to all of them."""
+        """Return the RPC latency that the running member named `node` has measured.
+
+        Returns:
+            An object with `aggregated` (statistics over all peers), `health_summary` (the peer counts `healthy`,
+            `unhealthy` and `total`) and `peers` (the latency by peer name).
+        """
         view = self._view(node)
         now_s = self._now_s()
         healthy = sum(response_bodies.is_healthy(record, now_s) for record in view.latency.values())
@@ -176,7 +184,7 @@ class SimulatedAdmin:
         return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s())
 
     def uptime_history(self, node: str) -> UptimeHistory:
-        """Return the last events of the process."""
+        """Return the named node's latest starts, stops and leadership changes, oldest first, and its uptime."""
         return response_bodies.uptime_history(node, self._view(node).uptime, self._now_s(), self._wall_ns)
 
     def snapshot(self, node: str) -> SnapshotStatistics:
@@ -267,7 +275,7 @@ class SimulatedCluster:
         return node in self._members and self._view(node).is_running
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
-        """Call `listener` with each notice."""
+        """Register `listener` for all future notices, such as a node's event, start or stop. It cannot be removed."""
         self._listeners.append(listener)
 
     def main_node(self) -> str:
@@ -332,7 +340,7 @@ class SimulatedCluster:
         return events
 
     def time_ns(self) -> int:
-        """Return the wall-clock time that the simulation has reached."""
+        """Return the current simulated time, converted to wall-clock nanoseconds since the epoch."""
         return self._clock.wall_ns(self._simulation.now_s)
 
     def catch_up(self, seconds: float, *, is_present: bool = False) -> None:

@@ -67,7 +67,7 @@ class Client:
 
         Args:
             code: The WebSocket close code.
-            reason: The text for the close frame. It is cut to 123 bytes.
+            reason: The text for the close frame, such as "token expired". It is cut to 123 bytes.
             grace_s: The connection is aborted if it is still open after this time.
 
         Returns:

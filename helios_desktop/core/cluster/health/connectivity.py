@@ -22,7 +22,7 @@ class PeerLink(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The link as a sentence, without a tense."""
+        """Either `Contact between n1 and n2.` or `No contact between n1 and n2.`, for the user."""
         return f"{'Contact' if self.works else 'No contact'} between {self.first} and {self.second}."
 
 

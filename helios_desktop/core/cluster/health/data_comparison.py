@@ -30,7 +30,7 @@ class ComparedData(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The result as a sentence, if there are `groups`."""
+        """The result as a sentence for the user. Raises ValueError if `groups` is empty."""
         largest, *others = self.groups
         revision = self.revision
         names = names_text(sorted_names(chain.from_iterable(self.groups)))
@@ -45,7 +45,10 @@ class ComparedData(NamedTuple):
 
 
 def comparisons(state: ClusterState) -> dict[int, ComparedData]:
-    """Return the results of the last comparisons by their number, the oldest first. The last may still be running."""
+    """Return the recent comparisons of the members' data hashes, keyed by `DataHash.comparison`, oldest first.
+
+    The last comparison may still lack the hashes of some members.
+    """
     hashes: dict[int, dict[str, Sourced[DataHash]]] = {}
     for node, observer in sorted(observers_by_node(state.observers.values()).items()):
         for known in observer.report.data_hashes:

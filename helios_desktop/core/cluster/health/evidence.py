@@ -22,10 +22,11 @@ class PeerContact(Struct, frozen=True, gc=False):
 
     Attributes:
         is_lost: Whether the messages have stopped; None if the report proves nothing.
-        silent_ns: For how long messages were due and none arrived, when that was reported.
-        contact_ns: A message arrived at this time or later; None if no message is known.
+        silent_ns: How long the expected messages had been missing at the time of the report.
+        contact_ns: A message arrived at this time (since the Unix epoch) or later; None if no message is known.
         observation: The member's report.
-        hung_ns: For how much of the silence the member's requests have not even been refused; 0 while they are.
+        hung_ns: The part of `silent_ns` since the peer last refused a request; all of it if the peer never did, and 0
+            while the peer is refusing requests.
     """
 
     is_lost: bool | None
@@ -158,7 +159,10 @@ class Evidence:
         return all((span.elected_ns or 0) <= status.at_ns for span in elections)
 
     def is_running(self, node: str, since_ns: int) -> bool:
-        """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`."""
+        """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`.
+
+        `node` is the member's id, and `since_ns` is in nanoseconds since the Unix epoch.
+        """
         observer = self.valid.get(node)
         if observer is None or observer.freshness.steady_ns is None:
             return False
@@ -286,9 +290,10 @@ class Evidence:
         return None if self.lacks_quorum_without(lost + unknown) else True
 
     def commits_without_majority(self, node: str) -> bool:
-        """Return whether a leader's commit index rose while so many voters were silent that the rest is no majority.
+        """Return whether `node` is a leader that has committed entries while it had no contact with a majority.
 
-        Raft rules that out, but what was observed counts. A peer that still follows may only respond late.
+        Raft rules that out, so True points to a faulty server. A silent peer that still follows `node` counts as in
+        contact. Always False if the status has a revision, as with etcd.
         """
         status, contacts = self.status(node), self.contacts(node)
         if status is None or status.role is not Role.LEADER or status.revision is not None:

@@ -20,7 +20,7 @@ def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> Cluste
 
     Args:
         state: The state before the observation.
-        now_ns: When the observation was received.
+        now_ns: When the observation was received, since the Unix epoch.
         is_tick: Whether the observation is a tick.
     """
     last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
@@ -44,12 +44,15 @@ def lateness_doubt(state: ClusterState) -> str:
 
 
 def has_slept(state: ClusterState, since_ns: int) -> bool:
-    """Return whether the monitor has woken up at this time or later."""
+    """Return whether the monitor resumed from a sleep at or after `since_ns` (since the Unix epoch).
+
+    A sleep is a pause of more than 3 s between two ticks, as when the machine is suspended.
+    """
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
 
 
 def fresh_since_ns(state: ClusterState) -> int:
-    """Return the earliest time at which a finding or a status still belongs to the last tick.
+    """Return the time (since the Unix epoch) from which a finding or a status counts as new at the last tick.
 
     This is the time of the last tick, or 0 before the first. If that tick ended a sleep of the monitor of up to 30 s,
     the tick stands for the missed ticks, and the result is just after the start of the sleep.

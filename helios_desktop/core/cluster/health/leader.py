@@ -89,12 +89,18 @@ def is_reported_stopped(observer: ObserverState) -> bool:
 
 
 def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
-    """Return the first span of each leader whose election was seen after `since_ns`, oldest first."""
+    """Return the first span of each leader whose election was seen after `since_ns`, oldest first.
+
+    The spans are from `state.leaderships`. `since_ns` is in nanoseconds since the Unix epoch.
+    """
     return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
 
 
 def election_time_ns(state: ClusterState, span: LeadershipSpan) -> int | None:
-    """Return when a leader was elected; None if that was not seen, or only by the first status after a gap."""
+    """Return when the leader of `span`, one of `state.leaderships`, was elected, since the Unix epoch.
+
+    The result is None if the election was not seen, or was only noticed at the end of a period without any status.
+    """
     elected_ns = span.elected_ns
     ends_ns = (blind.until_ns for blind in state.blind_spans[-20:])
     return None if elected_ns in ends_ns else elected_ns

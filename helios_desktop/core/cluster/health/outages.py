@@ -338,7 +338,13 @@ def _shows_pause_of_all(evidence: Evidence, rise: Rise) -> bool:
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
-    """Return `history` with `led_ns` raised to the last time at which `evidence` proves a majority for `leader`."""
+    """Return `history` with `led_ns` advanced to the leader's last proved contact with a majority.
+
+    Args:
+        history: The `ClusterState.writes` so far.
+        evidence: The valid reports.
+        leader: The leader's id. With None, or without a valid status of the leader, `history` is returned unchanged.
+    """
     status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
     if status is None:
         return history
@@ -351,7 +357,7 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
 def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: int) -> WriteHistory:
     """Return `history` with its period of slow writes extended to `now_ns` if `verdict` says that they are slow.
 
-    The period is forgotten after ten minutes without slow writes.
+    The period is forgotten after ten minutes without slow writes. `now_ns` counts from the Unix epoch.
     """
     if verdict.writes is Writes.SLOW:
         return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)

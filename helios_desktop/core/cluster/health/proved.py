@@ -98,7 +98,11 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
 
 
 def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
-    """Return `ClusterState.outages`. An open outage has no end time, even if the source already knows the end."""
+    """Return the new `ClusterState.outages` of a cluster that is known from logs, as of `evidence.now_ns`.
+
+    The outages that the source has proved are merged into those of `evidence.state`. An outage that still lasts at that
+    time has no end time, even if the log already contains the end.
+    """
     known, now_ns = evidence.state.outages, evidence.now_ns
     present = {outage_key(outage): outage for outage in _present_outages(evidence)}
     if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):

@@ -439,7 +439,7 @@ def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
     """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
 
     Args:
-        lost: By member id, the time (ns) at which the member was last shown to be lost.
+        lost: By member id, the time (nanoseconds since the Unix epoch) at which the member was last shown to be lost.
         evidence: The valid reports.
     """
     voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises

@@ -27,7 +27,9 @@ class LinkHealth(StrEnum):
 
 
 class Link(Struct, frozen=True, gc=False):
-    """The replication from the leader to one member. None means unknown; all `*_ns` are times, not durations.
+    """The replication from the leader to one member. None means unknown.
+
+    All `*_ns` fields are points in time since the Unix epoch, not durations.
 
     Attributes:
         source: The leader's id.
@@ -40,7 +42,7 @@ class Link(Struct, frozen=True, gc=False):
         latency_ns: When `latency` was reported.
         index: The leader's match index for the target, or else the target's own commit index.
         index_ns: When `index` was reported.
-        reachability_ns: When it was reported whether the target responds.
+        reachability_ns: When the target's reachability was reported.
     """
 
     source: str
@@ -62,7 +64,7 @@ class Link(Struct, frozen=True, gc=False):
 
     @property
     def reported_ns(self) -> int | None:
-        """The time of the latest report."""
+        """The time of the latest report about the link, since the Unix epoch; None if there is no report."""
         times_ns = (self.lag_ns, self.latency_ns, self.index_ns, self.reachability_ns)
         return max((at_ns for at_ns in times_ns if at_ns is not None), default=None)
 

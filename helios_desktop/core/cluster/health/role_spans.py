@@ -30,7 +30,7 @@ def update_role_spans(
         spans: The spans so far by member id, oldest first.
         health: The new view, with the role and the reachability of each member.
         nodes: The figures of each member, for its term.
-        now_ns: When the new spans begin.
+        now_ns: When the new spans begin, since the Unix epoch.
 
     Returns:
         The new `ClusterState.role_spans`; `spans` itself if nothing changed.
@@ -87,6 +87,9 @@ def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
 
 
 def member_since_ns(state: ClusterState, node: str) -> int:
-    """Return since when `node` has been a member without a break; 0 if it is not a member."""
+    """Return when the current membership of `node` began, since the Unix epoch; 0 if the node is not a member.
+
+    The result goes back only as far as `state.role_spans`.
+    """
     latest = takewhile(lambda span: span.role is not None, reversed(state.role_spans.get(node, ())))
     return min((span.since_ns for span in latest), default=0)

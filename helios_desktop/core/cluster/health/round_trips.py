@@ -32,8 +32,8 @@ class Interval(NamedTuple):
     """The leader's requests to one follower between two reports.
 
     Attributes:
-        since_ns: The time of the earlier report.
-        at_ns: The time of the later report.
+        since_ns: The time of the earlier report, since the Unix epoch.
+        at_ns: The time of the later report, since the Unix epoch.
         answered: How many requests were answered in between.
         failed: How many requests failed in between.
         typical_ms: The typical round trip of the last hundred requests; 0 if unknown.
@@ -49,7 +49,7 @@ class Interval(NamedTuple):
 
     @property
     def delay_ns(self) -> int:
-        """How much later than the round trips `typical_ms` changes: the time for half of the hundred requests."""
+        """How long `typical_ms` takes to reflect a change in latency: the time for 50 of its 100 requests."""
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
 

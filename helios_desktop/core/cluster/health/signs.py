@@ -240,7 +240,7 @@ def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bo
 
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
-    """Return whether the member leads, and its commit index stands although it has entries to commit."""
+    """Return whether `node` is a leader whose commit index has stopped rising although it has entries to commit."""
     standing = _standing(statuses_of(evidence, node), "commit_index")
     if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
         return False

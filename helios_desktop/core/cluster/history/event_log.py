@@ -75,7 +75,7 @@ class EventLog:
 
     @property
     def first(self) -> int:
-        """The number of the oldest event that may be kept."""
+        """The lowest event number that the log covers. Events below `complete_from` may still have been dropped."""
         return max(self.start, self._end - self.capacity)
 
     @property
@@ -138,7 +138,7 @@ class EventLog:
 
     @property
     def facets(self) -> Sequence[Facet]:
-        """All facets. Their positions are the codes in `columns`."""
+        """The distinct (type, node, observer) combinations of the events. `columns` returns indices into them."""
         return self._facets
 
     def columns(self, since: int, until: int | None = None) -> tuple[Int64s, Codes]:
@@ -214,7 +214,16 @@ class EventLog:
 
 
 class Relation(IntEnum):
-    """How an event is related to another one. All values except `AROUND` follow from the evidence of the events."""
+    """How a nearby event is related to the event being inspected.
+
+    Attributes:
+        AROUND: The two events only happened at about the same time.
+        BASIS: The inspected event was inferred from the nearby event's observation.
+        CONSEQUENCE: The nearby event was inferred from the inspected event's observation.
+        TOGETHER: Both events come from the same observation.
+        BEGINNING: The nearby event began what the inspected event ended, such as an incident.
+        END: The nearby event ended what the inspected event began.
+    """
 
     AROUND = 0  # only at about the same time
     BASIS = 1  # the other event was inferred from this one's observation

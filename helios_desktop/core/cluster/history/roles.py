@@ -19,7 +19,15 @@ from helios_desktop.core.model.report import Role
 
 
 class RoleInterval(Struct, frozen=True, gc=False):
-    """A node had `role` in `term` from `since_ns` until `until_ns`."""
+    """A period in which a node's role, term and reachability stayed the same.
+
+    Attributes:
+        role: The node's Raft role.
+        term: The node's own term; None if unknown.
+        since_ns: The start, since the Unix epoch.
+        until_ns: The end; the current time if the period lasts.
+        reachability: The node's `MemberHealth.reachability` during the period.
+    """
 
     role: Role
     term: int | None
@@ -52,7 +60,12 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
 
 
 def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
-    """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
+    """Return the roles of one node, oldest first, without the periods in which it was not a member.
+
+    Args:
+        spans: The node's entry in `ClusterState.role_spans`.
+        now_ns: The end of the last interval, since the Unix epoch.
+    """
     ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
     return tuple(
         RoleInterval(span.role, span.term, span.since_ns, until_ns, span.reachability)
@@ -135,6 +148,9 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
 
 
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status."""
+    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status.
+
+    Both times are nanoseconds since the Unix epoch.
+    """
     blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
     return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)

@@ -97,7 +97,8 @@ class SeriesKey(Struct, frozen=True, order=True):
         stat: The statistic, such as "p99"; "value" if there is only one.
         observer: The server that reported the values; "" if they come from the cluster's leader, whichever node that
             was.
-        rpc: For a peer, "" for AppendEntries, another kind, or `ALL_RPCS` while only the mix of all kinds is known.
+        rpc: The kind of RPC that a "peer" series measures. "" means AppendEntries, and `ALL_RPCS` means that the server
+            reports only one latency for all kinds together.
     """
 
     kind: SeriesKind
@@ -134,7 +135,7 @@ class Sampled(Protocol):
 
     @property
     def breaks_s(self) -> Array:
-        """The times of samples that come after a gap, oldest first."""
+        """The times (seconds since the Unix epoch) of samples that come after a gap, oldest first."""
 
 
 class SeriesTail(Struct, frozen=True, gc=False):
@@ -146,7 +147,7 @@ class SeriesTail(Struct, frozen=True, gc=False):
         breaks_s: The times of the samples that come after a gap.
         period_s: The usual time between two samples. With `origin`, it decides whether the next sample begins a new
             segment.
-        origin: What reported the last sample.
+        origin: The `origin` that was passed to `Series.append` with the last sample.
     """
 
     times: bytes
@@ -160,7 +161,8 @@ class SeriesTail(Struct, frozen=True, gc=False):
 
         Args:
             time_s: Seconds since the Unix epoch.
-            known: As many samples at exactly `time_s` as this tail has go into the first part; with None, none do.
+            known: Decides about the samples at exactly `time_s`. If `known` has n samples at that time, the first n go
+                into the earlier part. With None, all go into the later part.
 
         Raises:
             ValueError: The bytes are not floats.
@@ -184,7 +186,12 @@ class SeriesTail(Struct, frozen=True, gc=False):
         return SeriesTail(self.times, self.values, breaks, self.period_s, self.origin)
 
     def extremes(self) -> "SeriesTail":
-        """Return only the lowest and the highest sample. Raises ValueError or IndexError if it is not valid."""
+        """Return a copy with only the lowest and the highest sample, in the order of their times.
+
+        Raises:
+            ValueError: There is no sample, or the bytes are not floats.
+            IndexError: `times` is too short for `values`.
+        """
         times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
         kept = sorted({values.argmin(), values.argmax()})
         return replace(self, times=times[kept].tobytes(), values=values[kept].tobytes())
@@ -268,7 +275,7 @@ class Series:
 
     @property
     def breaks_s(self) -> Array:
-        """The times of samples that come after a gap, so that no line connects them to the previous one."""
+        """The times (seconds since the Unix epoch) of the samples after a gap. Draw no line to these samples."""
         return np.array(self._breaks_s)
 
     def tail(self, since_version: int) -> SeriesTail:
@@ -309,7 +316,7 @@ class Series:
         Args:
             time_s: Seconds since the Unix epoch. A sample older than the last one is ignored.
             value: The sample is ignored if this is NaN, infinite or too large to plot.
-            origin: What reported the value.
+            origin: Any label for the reporter, such as "node1". It is compared with the previous sample's label.
             is_after_gap: Data is known to be missing since the last sample.
             valid_s: A pause up to this length is no gap, for values that are known to be rare.
         """
@@ -726,7 +733,7 @@ def _decode(samples: bytes) -> _Samples:
 
 
 class SamplesError(ValueError):
-    """The bytes are not samples."""
+    """Stored graph samples cannot be restored, because the bytes are not a valid result of `new_samples`."""
 
 
 def versions(store: SeriesStore) -> Versions:

@@ -35,7 +35,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         incident: An open or a closed incident.
         state: Supplies the addresses of the members, the votes and the kind of cluster.
         time_text: Formats a time in nanoseconds since the Unix epoch.
-        over_ns: When the incident ended, or was last seen; None while it lasts.
+        over_ns: When the incident ended, or was last seen, since the Unix epoch; None while it lasts.
     """
     faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
     by_cause: dict[str, list[Step]] = {}

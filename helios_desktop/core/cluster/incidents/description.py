@@ -102,6 +102,8 @@ class EvidenceLine(NamedTuple):
 class IncidentDescription:
     """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
 
+    Times are nanoseconds since the Unix epoch.
+
     Attributes:
         incident: The latest known version of the incident.
         title: What happened, without a full stop: `node1 had a slow disk`.
@@ -165,7 +167,8 @@ def describe_incident(
             version is used.
         state: The current state, or any other that knows the addresses of the members.
         zone: The time zone for the times in the texts.
-        last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
+        last_ns: When the incident was last observed (`IncidentRow.last_ns`), since the Unix epoch. Only needed if its
+            end was not recorded.
     """
     lasting = next(
         (other_incident for other_incident in state.open_incidents if other_incident.key == incident.key), None

@@ -69,6 +69,10 @@ def update_incidents(
 def refresh_outages(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
     """Update the outages of the open incidents between two ticks, so that no row contradicts the headline.
 
+    Args:
+        state: The state whose `outages` are already up to date.
+        observation: What caused the update. It gives the events their time.
+
     Returns:
         The new state, and the events of the incidents that changed.
     """

@@ -56,7 +56,7 @@ def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> 
 
     Args:
         incident: The latest known version of the incident.
-        last_ns: The current time if `is_open`; otherwise when the incident was last observed.
+        last_ns: The current time if `is_open`; otherwise when the incident was last observed. Since the Unix epoch.
         is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is cut off at `last_ns`.
     """
     is_open, is_over = is_open and not incident.is_closed, incident.over_ns is not None
@@ -129,7 +129,7 @@ def can_affect_writes(incident: Incident) -> bool:
 
 
 def open_rows(state: ClusterState, now_ns: int) -> list[IncidentRow]:
-    """Return the rows of the incidents that a monitor has open."""
+    """Return one row per open incident of a running monitor. `now_ns` is the current time since the Unix epoch."""
     return [incident_row(incident, now_ns, is_open=True) for incident in state.open_incidents]
 
 

@@ -123,7 +123,12 @@ class TickFindings:
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
     def leader_before(self, at_ns: int, within_ns: int) -> str | None:
-        """Return the last leader before `at_ns`; None if there is none, or it stopped over `within_ns` earlier."""
+        """Return the id of the last member that became leader before a time; None if there is no such member.
+
+        Args:
+            at_ns: The time, since the Unix epoch.
+            within_ns: If that leadership ended more than this long before `at_ns`, the result is None.
+        """
         for span in reversed(self.facts.state.leaderships[-20:]):
             if max(span.since_ns, span.elected_ns or 0) < at_ns:
                 return span.leader if (span.until_ns or at_ns) >= at_ns - within_ns else None

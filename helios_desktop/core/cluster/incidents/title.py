@@ -62,7 +62,11 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
 
 
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
-    """Split faults, oldest first, wherever all earlier faults were over. Repeats of the same trouble stay together."""
+    """Split an incident's faults into episodes. Both `faults` and the result are oldest first.
+
+    A new episode begins with a fault that starts more than a second after all earlier faults have ended. Consecutive
+    episodes that repeat the same trouble are joined.
+    """
     unbroken: list[list[Fault]] = []
     for fault in faults:
         if not unbroken or all(other.until_ns and other.until_ns + NS < fault.since_ns for other in unbroken[-1]):

@@ -184,7 +184,12 @@ def close_connection(observer: ObserverState) -> ObserverState:
 
 
 def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
-    """Update rates, confirmed unsubscribes and staleness at a tick. Return the same object if nothing changed."""
+    """Return the observer with its message rates, confirmed unsubscribes and staleness updated. Call this per tick.
+
+    Args:
+        observer: Returned itself if nothing changed.
+        now_ns: The time of the tick, since the Unix epoch.
+    """
     traffic = _update_rates(observer.traffic, now_ns)
     if observer.connection.phase is Phase.LIVE:
         confirmed = {
@@ -255,7 +260,7 @@ def end_gap(
 
     Args:
         gaps: All gaps, oldest first.
-        now_ns: When the gap ends.
+        now_ns: When the gap ends, since the Unix epoch.
         observer: The observer's name; "" for a topic that the user turned off.
         cause: The `Gap.cause`, such as "disconnected".
         topic: The gap's topic. None matches only a gap without a topic.
@@ -280,7 +285,10 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
 
 
 def end_gaps_of_removed(gaps: Gaps, now_ns: int, observers: frozenset[str]) -> Gaps:
-    """Return `gaps` with the open gaps of `observers`, the gateways of removed members, ended at `now_ns`."""
+    """Return `gaps` with the open gaps of `observers`, the gateways of removed members, ended at `now_ns`.
+
+    `observers` has `ObserverState.name` values, and `now_ns` is in nanoseconds since the Unix epoch.
+    """
     return tuple(
         replace(gap, until_ns=max(now_ns, gap.since_ns)) if gap.until_ns is None and gap.observer in observers else gap
         for gap in gaps
@@ -353,7 +361,11 @@ def is_reported_down(observer: ObserverState) -> bool:
 
 
 def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STATUS_OVERDUE_NS) -> bool:
-    """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`."""
+    """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`.
+
+    `now_ns` is the current time since the Unix epoch. The result is False if the connection is not live, or the gateway
+    reports that its node is stopped.
+    """
     if (
         observer.connection.phase is not Phase.LIVE
         or not observer.traffic.topics[Topic.STATUS].requested
@@ -367,7 +379,12 @@ def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STA
 
 
 def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
-    """Return why there is no status; `Cause.NONE` if there is one, none is subscribed to, or it may still arrive."""
+    """Return why a server's status messages are missing at `now_ns` (since the Unix epoch).
+
+    Returns:
+        `RAFT_NOT_ENABLED`, `STATUS_TIMED_OUT`, `STATUS_BY_REST` (statuses arrive only by REST) or `NO_STATUS`.
+        `Cause.NONE` if no status is overdue or expected, or the member is defragmenting.
+    """
     if (
         observer.raft_disabled is not None
         and observer.connection.phase is Phase.LIVE

@@ -59,7 +59,7 @@ def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | 
     """Return the server's last reported latency; None if there is none, or it is outdated at `now_ns`.
 
     A latency is outdated if its connection or process has ended, statuses are overdue, or the node has since become a
-    follower, which sends no RPCs.
+    follower, which sends no RPCs. `now_ns` counts from the Unix epoch.
     """
     latency, role = observer.report.latency, observer.report.role
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
@@ -68,7 +68,7 @@ def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | 
 
 
 def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric]:
-    """Return the server's custom metrics that are still current at `now_ns`, by name.
+    """Return the server's custom metrics that are still current at `now_ns` (since the Unix epoch), by name.
 
     The result is empty if the connection or process that reported them has ended, reports are overdue, or the topic is
     turned off. A metric that messages have lacked for 7.5 s is left out, because it may have been deleted.
@@ -92,7 +92,7 @@ def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) ->
     Args:
         before: The observer before the observation.
         after: The observer with the new report. Only the parts that the observation replaced are sampled.
-        now_ns: When the observation was received.
+        now_ns: When the observation was received, since the Unix epoch.
     """
     if after.report.status is not before.report.status:
         after = _sample_commits(before, after, now_ns)
@@ -104,7 +104,8 @@ def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) ->
 def sample_resting(observer: ObserverState, now_ns: int) -> ObserverState:
     """Return the observer with its `counter_samples` renewed after 7.5 s, so that an idle counter gets a rate of 0.
 
-    Call this at each tick. Samples of outdated metrics are dropped. If nothing changes, `observer` itself is returned.
+    Call this at each tick, with the tick's time since the Unix epoch as `now_ns`. Samples of outdated metrics are
+    dropped. If nothing changes, `observer` itself is returned.
     """
     return _sample(observer, now_ns, is_reported=False)
 

@@ -77,7 +77,7 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
 
 
 def clock_changed(observation: Observation) -> Event | None:
-    """Return an event if this machine's clock was set before this tick."""
+    """Return a `clock_changed` event if the tick `observation` records a jump of this machine's clock; else None."""
     try:
         change = clock_change(observation)
     except MsgspecError:

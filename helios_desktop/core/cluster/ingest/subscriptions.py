@@ -17,12 +17,12 @@ def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:
 
 
 def off_since_ns(state: ClusterState, topic: Topic) -> int | None:
-    """Return since when a topic is turned off; None if it is on."""
+    """Return when the user turned a topic off, since the Unix epoch; None if the topic is on."""
     return next((span.since_ns for span in off_spans(state, topic) if span.until_ns is None), None)
 
 
 def status_resumed_ns(state: ClusterState) -> int:
-    """Return when Status was last turned on again; 0 if it never was."""
+    """Return when the user last turned the Status topic back on, since the Unix epoch; 0 for never."""
     return max((span.until_ns or 0 for span in off_spans(state, Topic.STATUS)), default=0)
 
 

@@ -24,7 +24,8 @@ class Adviser:
             steps: Steps whose commands are still templates.
             state: Supplies the addresses of the members.
             nodes: The affected members, if any. The commands are for the first.
-            period: The options of journalctl that select the time of the incident.
+            period: The options of journalctl that select the time of the incident. They replace `{period}` as they are,
+                so they must be quoted for a shell.
         """
         node = nodes[0] if nodes else ""
         arguments = address_arguments(state, node) | {"period": period}
@@ -47,7 +48,10 @@ class Adviser:
         return ""
 
     def missing_status(self, _report: MemberReport, /) -> str:
-        """Return why a server sends measurements, but no status, and what helps; "" if they do not show that."""
+        """Return a diagnosis and advice for a server that sends measurements, but no status.
+
+        The result is "" if the server's report shows no reason, and always in this base class.
+        """
         return ""
 
     def forecast(self, _report: MemberReport, /) -> str:

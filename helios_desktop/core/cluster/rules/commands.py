@@ -24,7 +24,7 @@ def host_of(state: ClusterState, node: str) -> str:
 
 
 def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
-    """Return the values for `fill` from the member's own address. Our connection can lead to a tunnel or an SSH server.
+    """Return the placeholder values for `fill`, from the address of `node` in the cluster's member list.
 
     Returns:
         "host", and if the port is known, "port" and "endpoint" (`host:port`). Empty if the host is unknown, or not safe
@@ -39,7 +39,10 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
 
 
 def host_login(state: ClusterState, node: str) -> tuple[str, ...]:
-    """Return the arguments of ssh for the host of a member; none if that is unknown, or this machine."""
+    """Return `(host,)`, the arguments with which `over_ssh` reaches the machine of the member `node`.
+
+    The result is empty if the host is unknown, a loopback address, or not safe for a shell.
+    """
     host = host_of(state, node)
     is_loopback = host in ("localhost", "::1") or host.startswith("127.")
     return (host,) if PLAIN_HOST.fullmatch(host) and not is_loopback else ()

@@ -37,12 +37,15 @@ class Facts:
 
     @property
     def now_ns(self) -> int:
-        """The present time."""
+        """The time at which the rules are evaluated (`state.now_ns`), since the Unix epoch."""
         return self.state.now_ns
 
     @property
     def outage_since_ns(self) -> int | None:
-        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
+        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage.
+
+        The time is in nanoseconds since the Unix epoch.
+        """
         return self.state.outages[-1].began_ns[1] if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> Span | None:

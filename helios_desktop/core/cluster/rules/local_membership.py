@@ -17,12 +17,14 @@ VARIANTS: Final = {
 
 
 def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
-    """Return the clue that selects `VARIANTS` for a rule; no clue if the server replicates membership changes.
+    """Return a clue for `Finding.clues` that says that membership changes do not reach the other nodes.
+
+    The clue selects this module's `VARIANTS`. The result is empty if the server replicates membership changes.
 
     Args:
         facts: The input of the rule.
-        cause: The name of the rule.
-        text: The sentence that is shown as evidence.
+        cause: The name of the rule, such as "flapping".
+        text: The sentence that is shown as evidence, usually the finding's own text; can be "".
     """
     return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 

@@ -64,7 +64,7 @@ def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Cl
 
     Args:
         member: The member, whose `reason` becomes the evidence of the loss.
-        text: The finding as a sentence.
+        text: The finding as a sentence, such as "n1 refuses connections."
         is_probable: The cause is likely, but not proved.
         clue: Additional evidence of the cause. Its node and text are replaced by the member and `text`.
     """
@@ -81,7 +81,7 @@ def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Cl
 
 
 def is_closed(observer: ObserverState) -> bool:
-    """Return whether the server has closed the connection, or refuses it. The system does so if a process ends."""
+    """Return whether the server has closed or refuses the connection, which suggests that its process has ended."""
     return observer.is_refused or (
         observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
     )

@@ -35,7 +35,13 @@ _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.D
 
 
 class Scope(Enum):
-    """What the findings of a rule mean for an incident."""
+    """What the findings of a rule mean for an incident.
+
+    Attributes:
+        CAUSE: The fault disturbs the cluster. A member has one cause at a time: the rule with the lowest rank.
+        EFFECT: A symptom that blames no member, and is named only if no cause accounts for it.
+        CONDITION: Independent of the causes. It gets an incident of its own, unless `Rule.disturbs` is set.
+    """
 
     CAUSE = auto()  # it disturbs the cluster. A member has one cause at a time: that with the lowest rank
     EFFECT = auto()  # it blames no member, and is named only if no cause accounts for it
@@ -83,7 +89,13 @@ class Step(NamedTuple):
 
 
 class Variant(NamedTuple):
-    """More specific texts for one incident. Each overrides the rule's field of the same name, unless it is empty."""
+    """Texts that replace those of a `Rule` if an incident's clues select them. An empty field replaces nothing.
+
+    Attributes:
+        why: The explanation of the fault, without a full stop.
+        advice: What to do while the fault lasts.
+        review: What to do when the fault is over.
+    """
 
     why: str = ""
     advice: Sequence[Step] = ()
@@ -382,7 +394,7 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
 
     Args:
         nodes: The affected members, whose number decides singular or plural; empty for "the cluster".
-        detail: The value of `{detail}`.
+        detail: The measurement for `{detail}`, such as "250 ms"; "" for none.
         is_probable: Whether `{probably}` is "probably " or "".
     """
     is_one = len(nodes) < 2

@@ -53,7 +53,7 @@ def apply_status(
         report: The node's report so far.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        after_ns: The earliest time, by our clock, at which the status can have been made.
+        after_ns: The earliest time, in epoch nanoseconds by our clock, at which the status can have been made.
         offset_ns: The gateway's clock minus ours.
     """
     role, peers = role_of(status.state), status.peer_details

@@ -61,7 +61,7 @@ class Tokens:
     def needs_login(self, now_ns: int) -> bool:
         """Return whether a token must be fetched before connecting: there is none, or it expires soon.
 
-        Without a username to log in with, the result is always False.
+        Without a username to log in with, the result is always False. `now_ns` is the current epoch time.
         """
         if not self._has_login:
             return False
@@ -71,14 +71,14 @@ class Tokens:
         """Return whether to renew the token before a reconnect, although it may still be valid.
 
         True if the user supplied the token, or it is at least `FRESH_TOKEN_S` old. Always False without a username,
-        and after a renewal has failed permanently.
+        and after a renewal has failed permanently. `now_ns` is the current epoch time.
         """
         if not self._has_login or self._has_given_up:
             return False
         return self._received_ns is None or now_ns - self._received_ns >= int(FRESH_TOKEN_S * NS)
 
     def apply_login(self, answer: LoginAnswer, now_ns: int) -> None:
-        """Replace the token with the one from a login or refresh."""
+        """Store the token from a login or refresh received at `now_ns` (epoch time), and schedule its renewal."""
         self._received_ns = now_ns
         self._has_given_up = False
         self.token = answer.token
@@ -93,6 +93,8 @@ class Tokens:
         """Return the `failure` of a refused request with a diagnosis: the token is missing, expired or refused.
 
         An existing diagnosis stays. If there is a username but no token, the result says that no login path was found.
+
+        `now_ns` is the current epoch time, which is compared with the token's expiry.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
@@ -111,7 +113,7 @@ class Tokens:
         """Keep the token, which may be valid until it expires, and schedule the next renewal.
 
         Args:
-            now_ns: The current time.
+            now_ns: The current epoch time.
             permanent: Schedule no further renewal.
             retry_after_s: The wait that the server asks for. The actual wait is at least `RENEWAL_RETRY_S`.
         """
@@ -179,7 +181,10 @@ class Authenticator:
         return Refresh(self._requests, self._tokens.refresh_token)
 
     def on_token(self, answer: LoginAnswer, now_ns: int) -> None:
-        """Use the token from the current request, and remember the path that worked."""
+        """End the current request, store its token, and remember the login path that worked.
+
+        Check `is_current` first. `now_ns` is the current epoch time.
+        """
         request, self._request = self._request, None
         self._tokens.apply_login(answer, now_ns)
         if request is not None and request.path:

@@ -124,10 +124,16 @@ class GatewayClient:
         await self._http.close()
 
     async def log_in(self, path: str) -> LoginAnswer:
-        """Request a token at the URL path `path`, with the endpoint's username and password. Raises `CallError`.
+        """Send the endpoint's username and password, and return the new token.
 
-        A proxy that blocks this machine refuses a request without a password too, and a gateway does not. While it
-        does, the password is not sent again, so that frequent retries cannot lock the account.
+        If a proxy blocks this machine, later calls test for that first and do not send the password while the block
+        lasts, so that retries cannot lock the account.
+
+        Args:
+            path: The URL path, such as "/api/v1/auth/login".
+
+        Raises:
+            CallError: The login was refused, or a request failed or exceeded `REQUEST_TIMEOUT_S`.
         """
         if self._is_blocked:
             await self._raise_if_blocked(path)

@@ -129,7 +129,10 @@ class Connection:
         self._too_large: dict[RestCall, Failure] = {}
 
     def step(self, event: Input, now_ns: int) -> tuple[Effect, ...]:
-        """Handle one input, and return the effects. `now_ns` is the wall clock, and never goes back."""
+        """Handle one input without any I/O, and return the effects for the caller to carry out in order.
+
+        `now_ns` is the current epoch time, and must never decrease.
+        """
         if self._socket is not None:
             self._socket.on_activity(now_ns)
         match event:
@@ -160,6 +163,8 @@ class Connection:
         """Return whether to use a frame from the WebSocket numbered `epoch`. Call it for each received frame.
 
         An accepted frame restarts the receive timeout. Frames of an older or unwanted socket are not accepted.
+
+        `now_ns` is the current Unix time, by the same clock as in `step`.
         """
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
@@ -168,7 +173,7 @@ class Connection:
         return True
 
     def is_current(self, epoch: int) -> bool:
-        """Return whether the WebSocket of this epoch is in use, so that frames may be sent."""
+        """Return whether the WebSocket numbered `epoch` is still in use, so that frames can be sent."""
         socket = self._socket
         return socket is not None and socket.epoch == epoch and not socket.is_unwanted
 
@@ -179,7 +184,7 @@ class Connection:
 
     @property
     def deadline_ns(self) -> int | None:
-        """Return when to step with `Wake` if nothing else happens; None if only an input can change anything."""
+        """The epoch time at which to call `step` with `Wake`; None if no timer is running. Read it after each step."""
         deadlines: list[int] = []
         if self.phase is Phase.BACKOFF:
             deadlines.append(self._backoff.retry_ns)

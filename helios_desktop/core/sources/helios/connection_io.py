@@ -91,12 +91,12 @@ class Poll:
 
 @dataclass(frozen=True, slots=True)
 class Wake:
-    """The deadline has passed."""
+    """The input for `Connection.step` when `Connection.deadline_ns` has passed."""
 
 
 @dataclass(frozen=True, slots=True)
 class TokenReceived:
-    """The login or refresh with this number succeeded."""
+    """The input for `Connection.step` when the `LogIn` or `Refresh` with this `number` has succeeded."""
 
     number: int
     answer: LoginAnswer
@@ -104,7 +104,7 @@ class TokenReceived:
 
 @dataclass(frozen=True, slots=True)
 class LoginFailed:
-    """The login or refresh with this number failed."""
+    """The input for `Connection.step` when the `LogIn` or `Refresh` with this `number` has failed."""
 
     number: int
     failure: Failure
@@ -127,14 +127,17 @@ class ReadEnded:
 
 @dataclass(frozen=True, slots=True)
 class SocketOpened:
-    """The WebSocket of this epoch is open."""
+    """The input for `Connection.step` when a WebSocket has opened. `epoch` is its number from `OpenSocket`."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class FirstFrame:
-    """The first frame of this epoch arrived. Later ones go to `Connection.accept_frame`."""
+    """The input for `Connection.step` when a WebSocket has delivered its first frame.
+
+    `epoch` is the socket's number from `OpenSocket`. Later frames go to `Connection.accept_frame`.
+    """
 
     epoch: int
 
@@ -174,7 +177,12 @@ Input = (
 
 @dataclass(frozen=True, slots=True)
 class LogIn:
-    """Log in at `path`. `TokenReceived` or `LoginFailed` must follow within a bounded time."""
+    """Asks the caller of `Connection.step` to log in.
+
+    Attributes:
+        number: Identifies the request in `TokenReceived` or `LoginFailed`, which must follow within a bounded time.
+        path: The URL path, such as "/api/v1/auth/login".
+    """
 
     number: int
     path: str
@@ -182,7 +190,10 @@ class LogIn:
 
 @dataclass(frozen=True, slots=True)
 class Refresh:
-    """Refresh the token. The same inputs follow as for `LogIn`."""
+    """Asks the caller of `Connection.step` to exchange `refresh_token` for a new access token.
+
+    `TokenReceived` or `LoginFailed` with the same `number` must follow within a bounded time.
+    """
 
     number: int
     refresh_token: str = field(repr=False)
@@ -243,14 +254,14 @@ class OpenSocket:
 
 @dataclass(frozen=True, slots=True)
 class CloseSocket:
-    """Close the WebSocket of this epoch. `SocketClosed` must follow within a bounded time."""
+    """Close the WebSocket that `OpenSocket` numbered `epoch`. `SocketClosed` must follow within a bounded time."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Send a text frame over the WebSocket of this epoch."""
+    """Asks the caller of `Connection.step` to send a text frame over the WebSocket numbered `epoch`."""
 
     epoch: int
     text: str

@@ -49,7 +49,7 @@ class Handover:
 
         Args:
             text: The message's JSON, which the caller still has to pass on.
-            now_ns: The current time, by the same clock in all calls.
+            now_ns: The current epoch time, by the same clock in all calls.
 
         Returns:
             True if it is time to `switch`: the old socket has caught up with the new socket, or has taken too long.
@@ -65,7 +65,10 @@ class Handover:
         return is_answer or ahead_ns >= NS or now_ns > self._until_ns
 
     def add_new(self, text: str, now_ns: int) -> None:
-        """Keep a message of the new socket until `switch`."""
+        """Buffer the JSON `text` of a message from the new socket until `switch`.
+
+        `now_ns` is the current epoch time.
+        """
         message = self._read(text)
         if not self._waiting:
             # A gateway greets a socket with its state, which can be older than all that the old socket brought since.
@@ -74,12 +77,19 @@ class Handover:
         self.waiting_bytes += len(text) + _OVERHEAD_BYTES
 
     def switch(self, now_ns: int) -> list[str]:
-        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages."""
+        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages.
+
+        `now_ns` is the current epoch time.
+        """
         waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
     def is_new(self, text: str, now_ns: int) -> bool:
-        """Return whether to pass on a message that the new socket delivers after `switch`."""
+        """Return whether to pass on a message that the new socket delivers after `switch`.
+
+        Call it once per message, with its JSON `text`. Duplicates and outdated messages return False, but only for
+        `RECEIVE_TIMEOUT_S` after the switch. `now_ns` is the current epoch time.
+        """
         return now_ns > self._until_ns or self._take(self._read(text))
 
     def _take(self, message: _Message) -> bool:

@@ -96,7 +96,7 @@ class Memory(Struct, frozen=True, gc=False):
         previous_seq: `seq` of the last connection, until the first message shows whether the gateway continues there.
         ended_boot: `boot` of the last simulation that ended.
         recent_pushes: The `_fingerprint` of the last pushed changes, to recognise one that arrives twice.
-        ping_ns: When the unanswered JSON ping was sent; None if there is none.
+        ping_ns: When the unanswered JSON ping was sent, in epoch nanoseconds; None if there is none.
         rtt_ns: The round-trip time of the last answered ping; 0 before the first.
         clock_offset_ns: The gateway's clock minus ours, from that ping; None if unknown.
         offset_error_ns: How much larger the true offset can be.

@@ -88,7 +88,7 @@ class LiveSocket:
     Attributes:
         epoch: The number of the connection, which a renewal does not change.
         ws: The socket in use.
-        opened_ns: When the socket opened, by the session's clock.
+        opened_ns: When the socket opened, in epoch nanoseconds.
         is_relay: The gateway passes on its observations.
         has_message: Whether a message was received.
         last_text: The last accepted message.
@@ -187,6 +187,10 @@ class HeliosSession:
     """Connects to one gateway, and passes all that it observes to `on_observation`, in order and immediately.
 
     All methods must be called on the event loop of `run`, and may be called from within `on_observation`.
+
+    Args:
+        endpoint: The gateway and its credentials. Nothing is opened until `run`.
+        options: The session's name, clock, initial subscription and `on_observation` callback.
     """
 
     def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:

@@ -21,17 +21,17 @@ PING_FRAME: Final = '{"type":"ping"}'
 
 
 class Ping(Struct, frozen=True, gc=False):
-    """The documented `ping`."""
+    """A client's `ping` message, which asks the gateway for a `pong`."""
 
 
 class Subscribe(Struct, frozen=True, gc=False):
-    """The documented `subscribe`, with all topics that are wanted from now on."""
+    """A client's `subscribe` message. `topics` replaces the client's whole subscription."""
 
     topics: frozenset[Topic]
 
 
 class Unsubscribe(Struct, frozen=True, gc=False):
-    """The documented `unsubscribe`: after it only `pong` and `error` are sent."""
+    """A client's `unsubscribe` message, after which the gateway sends only `pong` and `error`."""
 
 
 class Ignored(Struct, frozen=True, gc=False):

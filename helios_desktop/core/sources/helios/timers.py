@@ -78,24 +78,30 @@ class SocketLiveness:
     _last_activity_ns: int = 0
 
     def on_open(self, now_ns: int) -> None:
-        """Start the timers."""
+        """Record that the socket opened at `now_ns` (epoch time), and start the receive timeout."""
         self.opened_ns = self._last_frame_ns = self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: int) -> None:
-        """Set `resumed_ns` if the last call is so long ago that this machine must have slept. Call it per input."""
+        """Detect that this machine has slept: set `resumed_ns` if the last call was at least `SUSPENDED_S` ago.
+
+        Call it for each input of the connection. `now_ns` is the current epoch time.
+        """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
         self._last_activity_ns = now_ns
 
     def on_frame(self, now_ns: int) -> None:
-        """Restart the receive timeout."""
+        """Record that a frame arrived at `now_ns` (epoch time), and restart the receive timeout."""
         self.on_activity(now_ns)
         self._last_frame_ns = now_ns
         if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
             self.resumed_ns = None
 
     def timeout_cause(self, now_ns: int) -> Cause | None:
-        """Return why the socket counts as dead although it is open; None if it does not."""
+        """Return why the open socket counts as dead; None if it has been silent for less than `RECEIVE_TIMEOUT_S`.
+
+        `now_ns` is the current epoch time.
+        """
         if now_ns - self._last_frame_ns < _RECEIVE_TIMEOUT_NS:
             return None
         if self.resumed_ns is not None:
@@ -109,14 +115,14 @@ class SocketLiveness:
 
     @property
     def close_ns(self) -> int | None:
-        """Return when an unwanted socket may be closed; None if it is not open yet, or already closing."""
+        """The epoch time from which closing is safe; None if the socket is still wanted, not yet open, or closing."""
         if not self.is_unwanted or self.is_closing or self.opened_ns is None:
             return None
         return self.opened_ns + (0 if self.has_message else _MIN_SOCKET_AGE_NS)
 
     @property
     def deadline_ns(self) -> int | None:
-        """Return when to check the socket again; None if it only waits to be opened or closed."""
+        """The epoch time of the next ping, timeout or close; None while the socket is opening or closing."""
         if self.is_unwanted or self.opened_ns is None:
             return self.close_ns
         return min(self.ping_ns, self._last_frame_ns + _RECEIVE_TIMEOUT_NS)
@@ -124,7 +130,7 @@ class SocketLiveness:
 
 @dataclass(frozen=True, slots=True)
 class ScheduledCall:
-    """`call` may start at `at_ns` or later."""
+    """A REST request, and the earliest epoch time at which it can start. An `at_ns` of 0 means immediately."""
 
     call: RestCall
     at_ns: int
@@ -185,7 +191,7 @@ class PollScheduler:
         Args:
             call: The resource that is due. `METRICS` rotates between the whole list and each of `histograms`.
             token: The bearer token; "" for none.
-            now_ns: The current time, from which the next requests are scheduled.
+            now_ns: The current epoch time, from which the next requests are scheduled.
         """
         self._reads += 1
         names = (None, *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else (None,)
@@ -201,7 +207,7 @@ class PollScheduler:
         Args:
             number: The request's `StartRead.number`.
             status: The HTTP status of the response, None if there was no response.
-            now_ns: The current time.
+            now_ns: The current epoch time.
             retry_after_s: No request starts within this many seconds.
         """
         read = self._current

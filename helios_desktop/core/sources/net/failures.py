@@ -20,7 +20,13 @@ _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
 class Texts(NamedTuple):
-    """The template of a `FailureMessage`. In each text, `{server}` stands for a noun such as "gateway"."""
+    """The template of a `FailureMessage`. In each text, `{server}` stands for a noun such as "gateway".
+
+    Attributes:
+        title: The headline, such as "Connection refused".
+        next_step: A sentence with what to do; "" for nothing.
+        reason: A clause that explains the title, such as "nothing is listening on that port"; "" for none.
+    """
 
     title: str
     next_step: str
@@ -337,7 +343,7 @@ def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
 
 
 def status_text(status: int) -> str:
-    """Return an HTTP status with its standard phrase, like "403 Forbidden". The server's own phrase is hostile."""
+    """Return an HTTP status code with its standard phrase, such as "403 Forbidden"."""
     try:
         return f"{status} {HTTPStatus(status).phrase}"
     except ValueError:

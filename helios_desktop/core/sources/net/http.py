@@ -260,7 +260,11 @@ async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> b
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Return the body of a response, or its first `max_bytes`."""
+    """Return the body of a response, or its first `max_bytes`.
+
+    The rest is left unread. This has no timeout of its own, and aiohttp's errors propagate: call it within the block of
+    `HttpClient.request`.
+    """
     body = bytearray()
     while len(body) < max_bytes:
         chunk = await response.content.read(min(max_bytes - len(body), _READ_BYTES))

@@ -23,7 +23,7 @@ def is_web_page(headers: Mapping[str, str], body: str) -> bool:
 
 
 def page_title(body: str) -> str:
-    """Return the title of a web page, which is hostile and can contain secrets; "" if it has none."""
+    """Return the title in the HTML `body`; "" if it has none. The title is untrusted and can contain secrets."""
     found = _TITLE.search(body)
     return "" if found is None else html.unescape(found[1])
 

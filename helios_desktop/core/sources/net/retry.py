@@ -71,19 +71,28 @@ class Backoff:
         self._rng = rng
 
     def after_failure(self, now_ns: int, retry_after_s: float = 0.0) -> None:
-        """Count a failure and schedule the next attempt, no earlier than `retry_after_s` seconds from now."""
+        """Count a failure and schedule the next attempt, no earlier than `retry_after_s` seconds from now.
+
+        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        """
         self.failures += 1
         # Full jitter over a window that doubles, but never an immediate retry.
         window_s = min(MAX_BACKOFF_S, FIRST_BACKOFF_S * 2.0 ** min(self.failures, 16))
         self._wait(now_ns + int(retry_after_s * NS), FIRST_BACKOFF_S, window_s)
 
     def after_rate_limit(self, now_ns: int) -> None:
-        """Count a failure that this client caused by sending too much, and schedule a retry in 15 to 30 s."""
+        """Count a failure that this client caused by sending too much, and schedule a retry in 15 to 30 s.
+
+        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        """
         self.failures += 1
         self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
 
     def after_suspension(self, now_ns: int) -> None:
-        """Schedule a retry in 1 to 2 s, without counting a failure: this machine slept, and the gateway may be fine."""
+        """Schedule a retry in 1 to 2 s, without counting a failure: this machine slept, and the gateway may be fine.
+
+        This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
+        """
         self._wait(now_ns, FIRST_BACKOFF_S, 2 * FIRST_BACKOFF_S)
 
     def _wait(self, from_ns: int, min_s: float, max_s: float) -> None:
@@ -101,7 +110,7 @@ class Retries:
         has_user: Somebody sees the first attempt, so a login that has never worked waits for them.
 
     Attributes:
-        waiting: When each rejected session tries again, in nanoseconds; None if it waits for the user.
+        waiting: The retry time per rejected session, on the clock of `now_ns`; None if it waits for the user.
     """
 
     def __init__(self, *, has_user: bool) -> None:
@@ -117,7 +126,7 @@ class Retries:
         Args:
             session: The session's name, which is its key in `waiting`.
             change: The change as the session has announced it.
-            now_ns: The current time.
+            now_ns: The current time by the monitor's steady clock (`steady_ns`).
 
         Returns:
             The change to record and show. A rejection that will be retried becomes a backoff, with the time of the next
@@ -142,7 +151,10 @@ class Retries:
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
-        """Return the names of the sessions to reconnect now, and postpone their next turn by `MAX_LOGIN_RETRY_S`."""
+        """Return the names of the sessions to reconnect now, and postpone their next turn by `MAX_LOGIN_RETRY_S`.
+
+        `now_ns` is the current time by the monitor's steady clock (`steady_ns`), as in `on_change`.
+        """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:
             # In case it fails in the same way, and so announces no change.

@@ -45,17 +45,20 @@ class Receiver(asyncio.Protocol):
         self._changed = asyncio.Event()
 
     def data_received(self, data: bytes) -> None:
-        """Keep the data, up to a limit."""
+        """Append the data to `received`, and drop anything beyond the first 64 KiB. Called by asyncio."""
         self.received += data[: _MAX_RECEIVED_BYTES - len(self.received)]
         self._changed.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Keep the error."""
+        """Set `is_lost`, store `exc` in `error` (None for a clean close), and end `wait_for`. Called by asyncio."""
         self.is_lost, self.error = True, exc
         self._changed.set()
 
     async def wait_for(self, mark: bytes = b"") -> None:
-        """Wait until `mark` has arrived (any data if it is empty), the connection ends, or the buffer is full."""
+        """Wait until `mark` has arrived (any data if it is empty), the connection ends, or the buffer is full.
+
+        There is no timeout, and a lost connection raises nothing. Check `received` and `error` afterwards.
+        """
         while not (
             self.is_lost or (self.received and mark in self.received) or len(self.received) == _MAX_RECEIVED_BYTES
         ):

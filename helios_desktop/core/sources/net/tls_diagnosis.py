@@ -47,6 +47,8 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
     """Connect again to find out why a server has closed a new connection without a response.
 
+    This takes at most `PROBE_TIMEOUT_S` plus `REJECTION_WITHIN_S`. A timeout or a network error returns None.
+
     Args:
         address: The server.
         tls: The settings of the failed attempt.
@@ -72,6 +74,8 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
     """Connect to test whether the server rejects the client's certificate, or the lack of one.
 
     With TLS 1.3, that happens after the handshake. A client that writes then often sees only a broken pipe.
+
+    Connecting has no timeout, so the caller must set one. The connection is closed before this returns.
 
     Args:
         address: The server.

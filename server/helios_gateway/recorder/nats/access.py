@@ -8,7 +8,14 @@ from helios_desktop.core.config.secrets import Secrets
 
 @dataclass(frozen=True)
 class NatsAccess:
-    """How to connect to NATS. `servers` are URLs without a user."""
+    """The addresses and the login of NATS, from `find_access`.
+
+    Attributes:
+        servers: URLs without a user, such as `nats://10.0.0.1:4222`.
+        user: The login name; "" for none.
+        password: The password of `user`; "" for none.
+        token: The token for a login without a user; "" for none.
+    """
 
     servers: tuple[str, ...]
     user: str = ""

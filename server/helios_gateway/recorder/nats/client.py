@@ -27,7 +27,7 @@ MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError
 
 
 class PlainTextError(NatsError):
-    """The login was not sent, because others could read it."""
+    """The NATS password or token was not sent, because the connection to another machine has no TLS."""
 
 
 class NatsClient(Client):
@@ -134,11 +134,15 @@ class NatsConnection:
         return self.client
 
     def jetstream(self) -> JetStreamContext:
-        """Return the API of JetStream. Raises OSError like `connected`."""
+        """Return a JetStream context whose requests time out after `REQUEST_S`. Raises OSError while disconnected."""
         return self.connected().jetstream(timeout=REQUEST_S)
 
     async def open(self) -> None:
-        """Connect with a new client, however long that takes."""
+        """Close any previous client, and wait until a new client is connected to NATS. There is no overall timeout.
+
+        Failed attempts to reach a server are stored in `error` and retried; success resets `error`. Errors that nats-py
+        does not retry are raised.
+        """
         if self.client.options:
             await self.close()
             self.client = NatsClient(allows_plain_text=self._allows_plain_text)
@@ -159,7 +163,7 @@ class NatsConnection:
         self.error = None
 
     async def close(self) -> None:
-        """Disconnect, also from a server that hangs."""
+        """Disconnect from NATS. If that fails or takes over `REQUEST_S`, abort the socket instead of raising."""
         try:
             async with asyncio.timeout(REQUEST_S):
                 with cancellable():

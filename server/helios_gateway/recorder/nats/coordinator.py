@@ -61,12 +61,12 @@ class Peers:
         self._checked_s = math.inf
 
     def renew(self, name: str, data: bytes, now_s: float) -> None:
-        """Apply a new value of a recorder's key.
+        """Update `live` and `changed` with the presence that another recorder has published in NATS.
 
         Args:
             name: The recorder's name.
             data: Its packed `Presence`. An empty or damaged value removes the recorder from `live`.
-            now_s: When the value was received.
+            now_s: When the value was received, by the monotonic clock of this process.
         """
         if name not in self._seen or self._seen[name][0] != data:
             before = self.live.pop(name).watched if self._seen.pop(name, None) else {}
@@ -82,7 +82,7 @@ class Peers:
         """Remove from `live` the recorders that have not renewed their key for `EXPIRY_S`, and update `changed`.
 
         Call this every `RENEWAL_S`. Time beyond two such periods between calls is a stall of this process, and does not
-        count against the other recorders.
+        count against the other recorders. `now_s` is the current monotonic time, as in `renew`.
         """
         stalled_s, self._checked_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S), now_s
         for name, (data, seen_s) in tuple(self._seen.items()):

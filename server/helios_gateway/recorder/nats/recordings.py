@@ -223,7 +223,11 @@ class SharedRecordings:
 
 
 async def is_complete(journal: Path, since_ns: int, until_ns: int) -> bool:
-    """Return whether `journal` can be read, and covers [since_ns, until_ns) without a gap of more than 3 s."""
+    """Return whether the journal file covers [since_ns, until_ns) without a gap of more than 3 s.
+
+    The times are in nanoseconds since the epoch. The file is read in a thread; if it is unreadable, the result is
+    False.
+    """
     with suppress(RecordingError):
         return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)
     return False

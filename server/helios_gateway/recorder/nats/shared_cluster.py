@@ -65,7 +65,14 @@ class CoordinatorView(Protocol):
         """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
-        """Send a request to another recorder, and return its response. See `Coordinator.ask`."""
+        """Send a request to another recorder, and return its response. A failure or timeout raises one of `FAILURES`.
+
+        Args:
+            recorder: A name from `other_watchers`.
+            subject: "overview" for the result of `pack_overview`, or "recording" to have the latest recording uploaded.
+            cluster: The cluster's name in NATS, from `shared_name`.
+            timeout_s: How long to wait for the response.
+        """
 
 
 class SharedCluster(ObservedCluster):
@@ -195,7 +202,21 @@ class SharedCluster(ObservedCluster):
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
-        """Like `ObservedCluster.write_recording`, but fill gaps from the recordings of the other recorders."""
+        """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
+
+        This can wait, with a timeout, for other recorders to upload their latest data. Failures of NATS are not raised.
+
+        Args:
+            target: The file to create.
+            since_ns: The start of the range, in nanoseconds since the epoch.
+            until_ns: The end of the range, exclusive.
+
+        Returns:
+            False if nothing was recorded in the range.
+
+        Raises:
+            OSError: The local journal cannot be read, or the file cannot be written.
+        """
         now_ns = time.time_ns()
         await self._flush_recording()
         if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):

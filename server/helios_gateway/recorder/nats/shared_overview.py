@@ -38,7 +38,7 @@ def pack_overview(state: ClusterState, now_ns: int, overview: Overview, failed: 
 
     Args:
         state: The cluster's current state.
-        now_ns: The monitor's current time.
+        now_ns: The monitor's current time, in nanoseconds since the epoch.
         overview: Provides the latest incidents.
         failed: The checks that fail for the cluster in this recorder.
     """

@@ -19,20 +19,23 @@ T = TypeVar("T")
 
 
 class SharingError(Exception):
-    """What is in NATS cannot be used. The text is a clause for the user."""
+    """Data from NATS cannot be used. The text is a clause for the user, such as "the overview is damaged"."""
 
 
 FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
 
 
 def shared_name(cluster: str) -> str:
-    """Return the name of a cluster in NATS, which allows few characters. Each cluster has its own."""
+    """Convert a cluster's configured name to its name in NATS keys and subjects: "prod" becomes "helios-prod".
+
+    Characters that are not allowed become "-". A checksum is then appended, to keep different clusters apart.
+    """
     name = _INVALID_IN_NAME.sub("-", cluster)
     return f"helios-{name}" if name == cluster else f"helios-{name}-{zlib.crc32(cluster.encode()):08x}"
 
 
 def pack(content: Any) -> bytes:
-    """Return compressed JSON."""
+    """Encode a value that msgspec supports as compressed JSON, for NATS. `unpack` decodes it."""
     return compress(msgspec.json.encode(content), 1)
 
 
@@ -72,7 +75,10 @@ class Bucket:
         self._may_be_missing = True
 
     async def repair(self) -> None:
-        """Create the bucket if it is missing. This sends nothing while writes succeed."""
+        """Create the bucket in NATS if it is missing. After a success, this does nothing until a `put` fails.
+
+        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
+        """
         if self._may_be_missing:
             jetstream, replicas = self._nats.jetstream(), self._nats.access.replicas
             try:
@@ -82,14 +88,20 @@ class Bucket:
             self._may_be_missing = False
 
     async def get(self, key: str) -> bytes:
-        """Return the value; an empty one if there is none."""
+        """Read the value of `key` from NATS; b"" if the key or the bucket does not exist.
+
+        Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
+        """
         try:
             return (await (await self._nats.jetstream().key_value(self._name)).get(key)).value or b""
         except NotFoundError:
             return b""
 
     async def put(self, key: str, value: bytes, timeout_s: float) -> int:
-        """Store `value` under `key`, wait up to `timeout_s` for JetStream's confirmation, and return the revision."""
+        """Store `value` under `key`, wait up to `timeout_s` for JetStream's confirmation, and return the revision.
+
+        Raises one of `FAILURES` if NATS is disconnected, rejects the write, or does not confirm it in time.
+        """
         try:
             return int((await self._nats.jetstream().publish(f"$KV.{self._name}.{key}", value, timeout_s)).seq)
         except FAILURES:
@@ -97,5 +109,5 @@ class Bucket:
             raise
 
     async def delete(self, key: str) -> None:
-        """Delete a key, without waiting for a response."""
+        """Ask NATS to delete a key, without waiting for a confirmation. Raises OSError while disconnected."""
         await self._nats.connected().publish(f"$KV.{self._name}.{key}", headers={"KV-Operation": "DEL"})

@@ -12,7 +12,12 @@ _NODE_NAME: Final = re.compile(r"node[1-9][0-9]{0,2}")
 
 
 class FaultError(ValueError):
-    """A fault cannot be injected, because of the value of `field`. `reason` is a sentence without a full stop."""
+    """A fault cannot be injected into the simulation. The text is "FIELD: REASON".
+
+    Args:
+        field: The name of the fault's field whose value is rejected, such as "node".
+        reason: A clause without a full stop, such as "node2 is not running".
+    """
 
     def __init__(self, field: str, reason: str) -> None:
         super().__init__(f"{field}: {reason}")

@@ -29,10 +29,11 @@ ERRORS_UNTIL_UNREACHABLE: Final = 3
 
 
 class RunHistory:
-    """The runs of a node's process.
+    """Records the starts, stops and leadership changes of a simulated node, for its uptime statistics.
 
     Attributes:
-        last_leader_s: When the node last gained or lost the leadership in this run; None if it has not been leader.
+        last_leader_s: The simulated time at which the node last gained or lost the leadership; None if it has not been
+            leader since its last start.
     """
 
     def __init__(self) -> None:

@@ -36,7 +36,7 @@ class FollowerProgress:
     Args:
         peer: The follower's name.
         next_index: The index of the next entry to send.
-        now: The current time, in simulated seconds.
+        now: The current time, in simulated seconds, like all times here.
 
     Attributes:
         match_index: The highest index that the follower is known to have.
@@ -56,7 +56,10 @@ class FollowerProgress:
         self.round_last_index = -1
 
     def start_round(self, last_index: int, now: float) -> None:
-        """Start a catch-up round, which ends when the learner has the log up to `last_index`."""
+        """Start a catch-up round at `now`, in simulated seconds. It ends when the learner has `last_index`.
+
+        Pass the last index of the leader's log (Raft thesis, 4.2.1).
+        """
         self.round_started_s = now
         self.round_last_index = last_index
 
@@ -66,11 +69,11 @@ class LeaderState:
 
     Args:
         progress: The state of replication to each follower and learner, by name.
-        next_quorum_check_s: The time of the next check that a majority still responds.
+        next_quorum_check_s: The simulated time of the next check that a majority still responds.
 
     Attributes:
         transfer_target: The server that is to become leader, or "". The leader accepts no requests during a transfer.
-        transfer_deadline_s: The time at which the transfer is given up.
+        transfer_deadline_s: The simulated time at which the transfer is given up.
     """
 
     def __init__(self, progress: dict[str, FollowerProgress], next_quorum_check_s: float) -> None:
@@ -185,7 +188,10 @@ class Raft:
             self._reset_election_timeout(now)
 
     def receive(self, message: Message, now: float) -> None:
-        """Handle a message from another server."""
+        """Handle a request or reply from another server that arrives at `now`, in simulated seconds.
+
+        Any responses are sent through the `NodeEnvironment`. The call can change `deadline`.
+        """
         if isinstance(message, AppendEntries):
             self._on_append_entries(message, now)
         elif isinstance(message, AppendReply):
@@ -282,7 +288,11 @@ class Raft:
         return True
 
     def finish_snapshot(self) -> bool:
-        """Save the written snapshot, and compact the log. Return False if the leader has sent a newer snapshot."""
+        """Save the snapshot from `start_snapshot`, and compact the log. Call this when the simulated write is done.
+
+        Returns:
+            False if nothing was saved: no snapshot was started, or the leader has sent a snapshot at least as new.
+        """
         snapshot, self._pending_snapshot = self._pending_snapshot, None
         if snapshot is None or snapshot.index <= self.storage.snapshot.index:
             return False

@@ -90,7 +90,7 @@ class RaftLog:
         self.last_term = self.term_at(self.last_index)
 
     def compact(self, index: int) -> None:
-        """Delete the entries up to `index`."""
+        """Delete the entries up to and including `index`, which must be between `base_index` and `last_index`."""
         self.base_term = self.term_at(index)
         del self.entries[: index - self.base_index]
         self.base_index = index
@@ -164,7 +164,10 @@ class Storage:
             self.log.compact(index)
 
     def install_snapshot(self, snapshot: RaftSnapshot) -> None:
-        """Save a newer snapshot from the leader (figure 13, rules 5 to 8)."""
+        """Save a newer snapshot from the leader, and delete the log entries that it covers (Raft paper, figure 13).
+
+        Later entries are kept only if the log has an entry with the snapshot's index and term.
+        """
         log, index = self.log, snapshot.index
         self.snapshot = snapshot
         if index <= log.last_index and log.term_at(index) == snapshot.term:
@@ -176,7 +179,7 @@ class Storage:
 
 
 class StateMachine:
-    """A key-value store with the latest request per key."""
+    """A simulated server's key-value store, with the latest `Put` per key. It starts as a copy of `snapshot`."""
 
     def __init__(self, snapshot: RaftSnapshot) -> None:
         self.values: dict[int, Put] = dict(snapshot.values)

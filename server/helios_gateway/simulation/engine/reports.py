@@ -73,7 +73,13 @@ class SnapshotTaken(Struct, frozen=True):
 
 
 class MetricsChanged(Struct, frozen=True):
-    """The clients reported metrics to the node. `metrics` has only those whose value changed."""
+    """The simulated clients reported custom metrics to a node.
+
+    Attributes:
+        at_s: When it happened, in simulated seconds.
+        node: The node's name.
+        metrics: Only the metrics whose value changed, by name.
+    """
 
     at_s: float
     node: str
@@ -99,11 +105,14 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 
 
 class RpcRecord(Struct, frozen=True):
-    """Round-trip times of one type of RPC; all values are 0 if `count` is 0.
+    """Round-trip times of one type of RPC. `last_ms` to `p99_ms` cover `recent_ms`, and are 0 if it is empty.
 
-    The counts are totals. All other figures cover `recent_ms`, the last hundred round trips, oldest first.
-    Errors are requests without a reply in time. `waited_s` has the last hundred round trips of a sender that, like the
-    Go server, waits for those instead, until the peer is back.
+    Attributes:
+        count: The total number of completed round trips.
+        error_count: The total number of requests without a reply in time.
+        recent_ms: The durations of the last hundred round trips, oldest first.
+        waited_s: The last hundred durations as the Go server would measure them. They include timed-out requests, which
+            count as answered once the peer responds again.
     """
 
     count: int
@@ -199,7 +208,15 @@ class UptimeRecord(Struct, frozen=True):
 
 
 class SnapshotRecord(Struct, frozen=True):
-    """A snapshot of a node. `creation_ms` is how long it took to write; None if the leader sent it."""
+    """A snapshot that a simulated node has written, or received from its leader.
+
+    Attributes:
+        index: The index of the last entry that the snapshot includes.
+        term: The term of that entry.
+        size_bytes: The size of the snapshot.
+        created_s: When the node stored the snapshot, in simulated seconds.
+        creation_ms: How long the write took; None if the leader sent the snapshot.
+    """
 
     index: int
     term: int

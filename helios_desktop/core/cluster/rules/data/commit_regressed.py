@@ -23,7 +23,8 @@ def find_regressions(facts: Facts, last_finding: Callable[[str], Span | None]) -
 
     Args:
         facts: The present reports.
-        last_finding: Returns the last such finding for a member. Its value outlasts the statuses that are kept.
+        last_finding: Takes a member id, and returns the span of its previous finding, or None, as `Facts.recent` does.
+            The span's `value` supplies the highest commit index after the status that showed it has been dropped.
     """
     for node, observer in facts.evidence.valid.items():
         report = observer.report

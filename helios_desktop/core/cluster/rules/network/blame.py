@@ -9,11 +9,14 @@ from helios_desktop.core.model.health import Finding
 
 
 def blame(facts: Facts, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
-    """Yield the findings about the leader's links, each with the member that the other links single out, if any.
+    """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
+
+    The follower is blamed if another link works; otherwise the leader, if several links are bad. A single bad link
+    blames nobody if no other link is measured, and is left out while the other links are inconclusive.
 
     Args:
         facts: The input of the rule.
-        cause: The name of the rule. A member that the rule has blamed recently stays blamed.
+        cause: The name of the rule, such as "packet_loss". A member that the rule has blamed recently stays blamed.
         bad: By follower id, a finding without members for each bad link.
         is_good: By follower id, whether each measured link clearly works.
     """

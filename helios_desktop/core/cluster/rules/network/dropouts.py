@@ -15,7 +15,8 @@ _MAX_SPANS: Final = 40  # two changes per second
 def dropouts_ns(facts: Facts, node: str) -> list[int]:
     """Return the times at which a follower became a candidate, only to become a follower again; oldest first.
 
-    Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
+    Times count from the Unix epoch. Only the last `DROPOUTS_NS` under the current leader count. The result is empty if
+    no leader is known.
     """
     if facts.leadership.leader is None:
         return []

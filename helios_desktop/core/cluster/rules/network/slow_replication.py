@@ -26,7 +26,7 @@ def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: 
         peer: The member at the other end.
         ms: The typical round trip time.
         evidence: The report with the measurement.
-        since_ns: When the link became slow; None if unknown.
+        since_ns: When the link became slow, since the Unix epoch; None if unknown.
     """
     took = latency_text(two_digits(ms))
     text = f"Round trips between {node} and {peer} take about {took}."
