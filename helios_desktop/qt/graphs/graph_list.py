@@ -203,6 +203,7 @@ class GraphList(QTreeWidget):
             item.setFirstColumnSpanned(not row.key)
         if current in self.rows:
             self.setCurrentItem(self.rows[current])
+        self.doItemsLayout()  # or the scroll bar returns later, and `resizeEvent` scrolls to the current row
         self.verticalScrollBar().setValue(position)
 
     def _show_values(self) -> None:

@@ -176,6 +176,7 @@ async def test_rows_stay_in_order_while_headings_change_at_any_height(window: Ma
     for count in range(2, len(before) + 1):  # the scroll bar comes and goes in the middle of a change
         listed.setFixedHeight(count * listed.sizeHintForRow(0) + 4)
         QApplication.sendPostedEvents()
+        listed.scrollToBottom()
         position = listed.verticalScrollBar().value()
         charts.range.select(live.now_s - 20, live.now_s - 2)
         assert titles()[0].startswith("Custom metrics · Values at ")
