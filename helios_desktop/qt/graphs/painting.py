@@ -24,10 +24,10 @@ def draw_marker(painter: QPainter, x: float, y: float, height: float, colour: QC
     painter.fillRect(QRectF(round(x * ratio) / ratio, y, max(1, math.floor(ratio)) / ratio, height), colour)
 
 
-def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int = 1) -> None:
+def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int) -> None:
     """Draw a dashed line from `x` to `x + width`, `px` thick and centred on `y`. This changes the painter's pen."""
     pen = QPen(colour, px)
-    pen.setDashPattern([3, 3] if px > 1 else [2, 4])
+    pen.setDashPattern([3, 3])
     pen.setCapStyle(Qt.PenCapStyle.FlatCap)
     painter.setPen(pen)
     painter.drawLine(QLineF(x, y, x + width, y))
@@ -57,20 +57,18 @@ def draw_text(
     *,
     weight: QFont.Weight = QFont.Weight.Normal,
     max_width: float = math.inf,
-    is_right: bool = False,
 ) -> float:
     """Draw one line of text, and return its width in pixels.
 
     Args:
         painter: Its font and pen are changed.
-        x: The left end of the text, or the right end if `is_right`.
+        x: The left end of the text.
         middle: The y of the centre of the text.
         text: Plain text.
         colour: The colour of the text.
         px: The font size, as for `ui_font`.
         weight: The font weight.
         max_width: A wider text ends with an ellipsis.
-        is_right: Align the text to the right.
     """
     font = ui_font(px, weight)
     metrics = QFontMetricsF(font)
@@ -80,6 +78,5 @@ def draw_text(
         width = metrics.horizontalAdvance(text)
     painter.setFont(font)
     painter.setPen(colour)
-    left = x - width if is_right else x
-    painter.drawText(QRectF(left, middle - 2 * px, width + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, text)
+    painter.drawText(QRectF(x, middle - 2 * px, width + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, text)
     return width

@@ -146,6 +146,8 @@ class TimelinePanel(QWidget):
 
     def reload(self) -> None:
         """Read everything again, as is necessary if events were added before the first one."""
+        if self._problem:
+            self.header.show_message("")
         self._origin, self._problem = self._wanted_origin(), ""
         self._open(self._origin[0])
 
