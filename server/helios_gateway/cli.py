@@ -40,7 +40,7 @@ _KEYS: Final[Mapping[str, "KeyPath"]] = {
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command. Return 0, 1 for an error, or 2 for a wrong command line or configuration.
 
-    Errors are printed on one line.
+    `arguments` excludes the program's name; None means `sys.argv[1:]`. Errors are printed on one line.
     """
     with escaped_output():
         try:

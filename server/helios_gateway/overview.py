@@ -244,7 +244,11 @@ class WatchedSimulation(SimulatedCluster):
                 self.overview()
 
     def overview(self) -> dict[str, Any]:
-        """Return the web page's current data, in the format of `Overview.describe`."""
+        """Return the web page's current data, in the format of `Overview.describe`.
+
+        The keys are `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`, `members`,
+        `incidents`, `advice` and `is_reading`.
+        """
         if self._monitor is None:
             self._monitor = _SimulationMonitor(self)
         return self._monitor.describe()

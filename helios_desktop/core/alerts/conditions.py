@@ -84,13 +84,15 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
     """Return whether an alert seems to be over, given that its condition is absent but its end was not observed.
 
-    After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
+    After a restart of the monitor, the same problem can be an incident with another subject, or may not be visible yet.
 
     Args:
         key: The alert's kind and subject.
-        nodes: The members that the alert has named.
+        nodes: The IDs of the members that the alert has named.
         state: The current state.
-        troubles: The names of the troubles that the alert has announced.
+        troubles: The names of the separate problems that the alert has announced, such as "outage 1" or "slow". Pass
+            `Notification.troubles` of its latest notification. Only "slow" matters here: without it, as by default, an
+            open incident that consists only of slowness does not keep the alert active.
     """
     kind, subject = key
     if kind == "not_recording":

@@ -163,7 +163,7 @@ def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[s
 
 
 def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAlert:
-    """Return the entry with these channels added. The alert is due at each new channel."""
+    """Return the entry with these channels added. New ones count as not notified yet; others are unchanged."""
     return replace(entry, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 

@@ -113,6 +113,10 @@ class ConnectionState(Struct, frozen=True, gc=False):
     """The monitor's connection to one server. Times are nanoseconds since the Unix epoch.
 
     The fields from `phase` to `token_expires_at_ns` are those of the `ConnectionChange` in `changed`.
+
+    Attributes:
+        detail: The error text of the system or the server, without secrets; "" if there is none.
+        attempt: How many attempts to connect have failed in a row.
     """
 
     phase: Phase = Phase.IDLE

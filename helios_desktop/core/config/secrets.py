@@ -52,7 +52,7 @@ class Keyring(Protocol):
         """Save `password` as the entry `username` of the application `service`."""
 
     def delete_password(self, service: str, username: str) -> None:
-        """Delete the secret. Raises an error if there is none."""
+        """Delete the secret named `username` of the application `service`. Raises an error if there is none."""
 
 
 class ServiceCredentials:

@@ -64,6 +64,10 @@ class Setting(Struct, frozen=True):
         path: The section and the key in the file, such as ("window", "theme").
         type: The type of the value, with its limits.
         default: The value if the file has none.
+        about: One or two sentences of help.
+        unit: The text shown after a number.
+        example: A value in TOML syntax; for a table, a whole line.
+        choices: The label in the dialog for each allowed value, in display order.
     """
 
     path: tuple[str, ...]

@@ -85,7 +85,11 @@ def is_derived(row: Row, event: Event | None) -> bool:
 
 
 def row_data(row: Row) -> dict[str, object] | None:
-    """Return the JSON `data` of a row without an event: its outage or its fault; None if it has neither."""
+    """Return the JSON `data` of a row without an event: its outage or its fault; None if it has neither.
+
+    An outage has the keys `since`, `until`, `outage_s` and `proved` (see `Outage.record`). A fault has `node_id`,
+    `cause`, `probable`, `since`, `until` and `detail` (see `Fault.record`).
+    """
     detail = row.outage or row.fault
     return None if detail is None else detail.record()
 

@@ -239,7 +239,11 @@ def _filter_record(query: Query) -> dict[str, object]:
 
 
 def span_record(span: MissingSpan) -> dict[str, object]:
-    """Return a period that was not recorded as a JSON object. `lost` is the known number of lost observations."""
+    """Return a period that was not recorded as a JSON object.
+
+    The keys are `since` and `until` (RFC 3339 in UTC), `reason` (`MissingSpan.reason`, not the text for users) and
+    `lost` (the minimum number of missing observations; 0 if unknown).
+    """
     return {
         "since": timestamp_or_none(span.since_ns),
         "until": timestamp_or_none(span.until_ns),
@@ -249,7 +253,11 @@ def span_record(span: MissingSpan) -> dict[str, object]:
 
 
 def notes_record(notes: Sequence[Note]) -> list[dict[str, object]]:
-    """Return notes as JSON objects. Bookmarks have no text; `until` is null for a single point in time."""
+    """Return one JSON object per note, in the given order, with times in RFC 3339 in UTC.
+
+    The keys are `at` (the time that the note is about), `until` (the end of its range; None for a single point in
+    time), `text` ("" for a bookmark) and `written_at` (when the user wrote the note).
+    """
     return [
         {
             "at": timestamp_or_none(note.at_ns),

@@ -183,7 +183,7 @@ class GraphDefinition:
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it is an estimate."""
-        return "≈" * self.is_estimate + self.quantity.text(value)
+        return ("≈" if self.is_estimate else "") + self.quantity.text(value)
 
 
 def standard_graphs() -> list[GraphDefinition]:

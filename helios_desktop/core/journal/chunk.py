@@ -78,6 +78,9 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
     Attributes:
         events: How many new events the observation reported.
         periodic: Which of these events is the periodic message itself; None if there is no such event.
+        observer: The name of the gateway's session: the node in `?node=`, otherwise host:port.
+        epoch: The number of the connection, from 1 on; 0 before the first.
+        source: For a REST response, the method, path and query; for a log, `file:line`.
     """
 
     received_ns: Int64
@@ -180,7 +183,7 @@ class ChunkBuilder:
 
 
 def inflate(packed: object) -> bytes:
-    """Return the original bytes of a compressed column. Raises `DamagedError`."""
+    """Decompress `packed`, a BLOB as SQLite returns it. Raises `DamagedError` for invalid data or any other type."""
     if not isinstance(packed, bytes):
         raise wrong_type_error()
     try:
@@ -197,7 +200,7 @@ def _decode_line(line: bytes) -> ChunkLine:
 
 
 def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
-    """Decode a chunk's `observations` column, and check it against `header`. Raises `DamagedError`."""
+    """Decode a chunk's compressed `observations` column, and check it against `header`. Raises `DamagedError`."""
     data, count = inflate(packed), header.last_seq - header.first_seq + 1
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
         raise DamagedError("it contains an impossible size")

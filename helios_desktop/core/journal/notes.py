@@ -40,7 +40,7 @@ class PutNote(Struct, frozen=True, gc=False):
 
 
 class RemoveNote(Struct, frozen=True, gc=False):
-    """Delete a note."""
+    """Delete the note with this `Note.id`."""
 
     id: int
 

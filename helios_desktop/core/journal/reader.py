@@ -174,11 +174,17 @@ class JournalReader:
         ]
 
     def first_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
-        """Return the header of the oldest chunk that meets an SQL condition as in `chunks`; None if no chunk does."""
+        """Return the header of the oldest chunk that meets an SQL condition as in `chunks`; None if no chunk does.
+
+        `where` is trusted SQL such as `first_seq >= ?`, and `values` fill its placeholders. "1" matches all chunks.
+        """
         return next(iter(self.chunks(where, *values, limit=1)), None)
 
     def last_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
-        """Return the header of the newest chunk that meets an SQL condition as in `chunks`; None if no chunk does."""
+        """Return the header of the newest chunk that meets an SQL condition as in `chunks`; None if no chunk does.
+
+        `where` is trusted SQL such as `first_seq >= ?`, and `values` fill its placeholders. "1" matches all chunks.
+        """
         return next(iter(self.chunks(where, *values, order="first_seq DESC", limit=1)), None)
 
     def lines(self, chunk: ChunkHeader) -> list[ChunkLine]:
@@ -215,7 +221,10 @@ class JournalReader:
         return {stored.id: stored.row() for stored in sorted(self._find_events(numbers), key=lambda event: event.id)}
 
     def event(self, number: int) -> Event | None:
-        """Return a whole event, None if it was deleted, or is in a format of a later version."""
+        """Return a whole event, None if it was deleted, or is in a format of a later version.
+
+        `number` is the event's number in the journal, not the sequence number of an observation.
+        """
         return next((stored.event() for stored in self._find_events((number,))), None)
 
     def notable_events(self, where: str, *values: object, is_backwards: bool = False) -> Iterator[StoredEvent]:
@@ -255,7 +264,7 @@ class JournalReader:
     # Observations
 
     def observation(self, seq: int) -> Observation | None:
-        """Return the observation with this number, None if there is none."""
+        """Return the observation with the sequence number `seq` (not an event number); None if there is none."""
         return next((observation for _seq, observation in self.observations(seq - 1, seq)), None)
 
     def observations(self, after: int = 0, until: int = LAST) -> Iterator[tuple[int, Observation]]:

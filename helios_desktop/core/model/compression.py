@@ -13,7 +13,10 @@ MAX_BYTES: Final = 128 * 1024 * 1024
 
 
 def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:
-    """Return a zlib stream that `decompress` accepts."""
+    """Return a zlib stream that `decompress` accepts.
+
+    `level` is zlib's: from 1 (fastest) to 9 (smallest), or 0 for no compression.
+    """
     return pad(zlib.compress(data, level), len(data))
 
 

@@ -212,7 +212,11 @@ class NodeReach(Struct, frozen=True, gc=False):
     is_stopped: bool = False
 
     def summary(self, event_type: str) -> str:
-        """Return a line like `node1 is unreachable`, worded for `event_type`, with the reason if there is one."""
+        """Return a line like `node1 is unreachable`, with the reason if there is one.
+
+        Args:
+            event_type: "node_unreachable", "node_reachable", "status_timeout" or "status_resumed".
+        """
         words = {
             "node_unreachable": "is unreachable",
             "node_reachable": "is reachable again",

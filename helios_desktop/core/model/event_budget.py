@@ -71,7 +71,7 @@ class KeptEvents:
         return list(self._events)
 
     def get(self, number: int) -> Event | None:
-        """Return an event; None if it is not kept."""
+        """Return the event that was `put` under `number`; None if it is not kept."""
         found = self._events.get(number)
         return None if found is None else found[0]
 
@@ -93,7 +93,7 @@ class KeptEvents:
             self.dropped_until = max(self.dropped_until, oldest + 1)
 
     def pop(self, number: int) -> Event | None:
-        """Remove an event and return it; None if it is not kept."""
+        """Remove the event that was `put` under `number`, and return it; None if it is not kept."""
         if number not in self._events:
             return None
         event, group = self._events.pop(number)

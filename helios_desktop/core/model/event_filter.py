@@ -64,7 +64,12 @@ class EventFilter(Struct, frozen=True):
     hidden_text: str = ""
 
     def matches_names(self, node: str, observer: str) -> bool:
-        """Return whether an event about this node, reported by this gateway, matches the conditions for these two."""
+        """Return whether an event about this node, reported by this gateway, matches the conditions for these two.
+
+        Args:
+            node: The node ID in `Event.node`; "" for an event without a node.
+            observer: The name of the gateway's session in `Event.observer`.
+        """
         return (
             (self.nodes is None or node in self.nodes)
             and node not in self.hidden_nodes
@@ -73,7 +78,7 @@ class EventFilter(Struct, frozen=True):
         )
 
     def matches_type(self, event_type: str) -> bool:
-        """Return whether an event of this type matches the conditions for types and severities."""
+        """Return whether an `Event.type` such as "state_change" matches the conditions for types and severities."""
         return (
             (self.types is None or event_type in self.types)
             and event_type not in self.hidden_types

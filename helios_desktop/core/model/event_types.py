@@ -398,7 +398,7 @@ def types_of(topic: Topic) -> frozenset[str]:
 
 
 def severity_of(event_type: str) -> Severity:
-    """Return the severity of a type; a notice for a type that this version does not know."""
+    """Return the severity of an `Event.type` such as "state_change"; a notice for an unknown type."""
     return EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).severity
 
 

@@ -229,6 +229,10 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
 
     Points in time are in nanoseconds since the epoch.
+
+    Attributes:
+        detail: What the rule measured, in a few words; "" if nothing.
+        value: The number in `detail`, whose unit depends on the rule; None if there is none.
     """
 
     cause: str

@@ -64,6 +64,10 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
         timestamp: The time in RFC 3339.
         timestamp_unix: The time in seconds since the epoch.
         duration_ms: The length of the period that the event ended; None if it ended no period.
+        duration_str: `duration_ms` as text, such as `1d4h5s`.
+        reason: The server's explanation in free text, such as "after crash"; None if there is none.
+        state: The node's Raft role, such as "Leader"; None if not reported.
+        leader_id: The leader's node ID; None if not reported.
     """
 
     type: Text = ""
@@ -87,6 +91,12 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
     """One run of the node's process, which may still be running.
 
     `*_unix` fields are in seconds since the epoch. Each `*_str` field is the matching `*_ms` duration as text.
+
+    Attributes:
+        start_time: The start in RFC 3339; "" if not reported.
+        end_time: The end in RFC 3339; None while the process runs.
+        end_reason: Why the run ended, such as "crash"; None while the process runs.
+        leader_time_ms: The time spent as leader during this run; likewise for the other roles.
     """
 
     start_time: Text = ""
@@ -107,7 +117,15 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.5)."""
+    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.5).
+
+    Attributes:
+        count: The number of samples, which can exceed those that the other fields cover. If it is 0, the latencies are
+            not measurements.
+        avg_value_ms: The mean. From the Go gateway, it also covers only the last 100 samples, as do minimum and
+            maximum.
+        last_error_unix: The time of the last failed RPC, in seconds since the epoch; None if not reported.
+    """
 
     count: BoundedInt
     avg_value_ms: float
@@ -131,7 +149,16 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Latency of all RPCs to one peer (wire.md §3.5)."""
+    """Latency of all RPCs to one peer (wire.md §3.5).
+
+    Attributes:
+        address: The peer's Raft address as `host:port`, not its HTTP address; "" if unknown.
+        aggregated: The statistics over all kinds of RPC.
+        last_contact: The time of the last contact in RFC 3339; `0001-01-01T00:00:00Z` for never.
+        last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
+        reachable: The Go gateway reports False after three errors in a row.
+        connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
+    """
 
     peer_id: Text
     address: Text = ""
@@ -147,7 +174,18 @@ class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StatusPeerLatency(Struct, frozen=True, gc=False):
-    """The latency of a peer in the Go gateway's status (wire.md §3.1)."""
+    """The latency of a peer in the Go gateway's status (wire.md §3.1).
+
+    Attributes:
+        avg_latency_ms: The mean of the last 100 samples per kind of RPC. Minimum, maximum and percentiles cover the
+            same samples. As in all fields, None means not reported.
+        last_latency_ms: The latency of the last vote or snapshot RPC if there was one, not of the last heartbeat.
+        sample_count: The number of samples since the process started.
+        error_rate: The fraction of failed RPCs, from 0 to 1. It stays 0 if no RPC has ever succeeded.
+        last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
+        reachable: The Go gateway reports False after three errors in a row.
+        connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
+    """
 
     avg_latency_ms: float | None = None
     min_latency_ms: float | None = None
@@ -166,7 +204,12 @@ class StatusPeerLatency(Struct, frozen=True, gc=False):
 
 
 class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0."""
+    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0.
+
+    Attributes:
+        id: The peer's node ID, such as "node-1".
+        address: The peer's Raft address as `host:port`, not its HTTP address; "" if unknown.
+    """
 
     id: Text
     address: Text = ""
@@ -184,7 +227,12 @@ class StatusNode(Struct, frozen=True, gc=False):
 
 
 class StatusLeader(Struct, frozen=True, gc=False):
-    """The Go gateway's `leader` part; the id is empty on every node but the leader itself."""
+    """The Go gateway's `leader` part; the id is empty on every node but the leader itself.
+
+    Attributes:
+        address: The leader's Raft address as `host:port`, not its HTTP address; "" if unknown.
+        is_leader: Whether the reporting node is the leader.
+    """
 
     id: Text = ""
     address: Text = ""
@@ -204,7 +252,13 @@ class StatusIndices(Struct, frozen=True, gc=False):
 
 
 class StatusClusterHealth(Struct, frozen=True, gc=False):
-    """How many peers are healthy according to the Go gateway. Removed peers are still counted."""
+    """How many peers are healthy according to the Go gateway. Removed peers are still counted.
+
+    Attributes:
+        avg_cluster_latency_ms: The mean latency of this node's RPCs to its peers. As in all fields, None means not
+            reported.
+        cluster_error_rate: The fraction of these RPCs that failed, from 0 to 1.
+    """
 
     healthy_peers: BoundedInt | None = None
     unhealthy_peers: BoundedInt | None = None
@@ -215,7 +269,17 @@ class StatusClusterHealth(Struct, frozen=True, gc=False):
 
 
 class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them."""
+    """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them.
+
+    Attributes:
+        current_session_start: When the current session (run of the process) began. It is in RFC 3339, like
+            `last_restart`, `last_crash` and `first_tracked_time`. As in all fields, None means not reported.
+        current_uptime_str: Like each `*_str` field, the matching `*_ms` duration as text, such as `1d4h5s`.
+        uptime_percentage_24h: From 0 to 100, like the other percentages.
+        leadership_ratio: The fraction of the uptime spent as leader, from 0 to 1.
+        total_elections: The number of elections that this node won.
+        mtbf_ms: The mean time between failures.
+    """
 
     current_uptime_ms: BoundedInt
     current_session_start: Text | None = None
@@ -331,7 +395,16 @@ class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The Go gateway's snapshot statistics (wire.md §3.5). Its status has only some of them."""
+    """The Go gateway's snapshot statistics (wire.md §3.5). Its status has only some of them.
+
+    Attributes:
+        latest_snapshot_id: `<term>-<index>`, such as "1-41". As in all fields, None means not reported.
+        latest_snapshot_size: In bytes, like the other sizes.
+        latest_snapshot_time: In RFC 3339. `latest_snapshot_time_unix` is in seconds since the epoch.
+        latest_snapshot_age: A Go duration such as `14s`, like `time_since_last_snapshot`; "" without a snapshot.
+        last_creation_time_ms: How long the last snapshot took to create. All `*_time_ms` fields are durations.
+        snapshot_interval: The configured interval as a Go duration, such as `5m0s`.
+    """
 
     has_snapshot: bool
     latest_snapshot_id: Text | None = None
@@ -379,7 +452,11 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
-    """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet."""
+    """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet.
+
+    Attributes:
+        duration_ms: How long the snapshot took to create; None if not reported.
+    """
 
     index: BoundedInt | None
     term: BoundedInt | None = None
@@ -418,10 +495,16 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     """One custom metric.
 
     Attributes:
-        type: "counter", "gauge", "histogram", or any other text that the server sends.
-        value: The current value. For a histogram or a summary, the number of observations.
-        observations: The observed values of a histogram, if the server lists them.
-        sum: The sum of a histogram's observations; None if it was not reported.
+        type: "counter", "gauge", "histogram", "summary", or any other text that the server sends.
+        value: The current value, in the metric's own unit. For a histogram or a summary, the number of observations.
+        help: The server's description of the metric; "" if there is none.
+        name: The metric's name; None if the server sends it only as the key of this object.
+        labels: The label values by label name, such as `{"svc": "api"}`; None if not reported.
+        buckets: The upper bounds of a histogram's buckets, not their counts; None if not reported.
+        created_at: When the metric was created, in RFC 3339; None if not reported.
+        updated_at: When the metric was last updated, in RFC 3339; None if not reported.
+        observations: The latest observed values of a histogram, oldest first; None if the server does not list them.
+        sum: The sum of all observations of a histogram or a summary; None if not reported.
     """
 
     type: Text
@@ -474,7 +557,17 @@ class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Status(Body, frozen=True, gc=False, omit_defaults=True):
-    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1)."""
+    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
+
+    Attributes:
+        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". As in all fields, None means not
+            reported.
+        leader: The leader's node ID, or the Go gateway's object; `leader_id` reads both. An empty ID means unknown, not
+            that there is no leader.
+        peers: The other members in any order, as node IDs or the Go gateway's objects; `peer_ids` reads both.
+        snapshot_last: The last log index in the latest snapshot.
+        uptime: The uptime of the process as a Go duration, such as `1m20.5s`.
+    """
 
     node_id: Text = ""
     state: Text | None = None
@@ -565,7 +658,11 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
-    """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown."""
+    """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown.
+
+    Attributes:
+        new_state: The new Raft role, such as "Follower", "Candidate" or "Leader".
+    """
 
     old_state: Text
     new_state: Text
@@ -618,7 +715,13 @@ class HealthSummary(Struct, frozen=True, gc=False):
 
 
 class Latency(Body, frozen=True, gc=False, omit_defaults=True):
-    """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known."""
+    """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known.
+
+    Attributes:
+        aggregated: The statistics over all peers by kind of RPC, such as "append_entries"; None if not reported.
+        peers: The latency by the peer's node ID; None if not reported.
+        total: The statistics over all peers and kinds; None if not reported.
+    """
 
     aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
     peers: Annotated[dict[str, PeerLatency], Meta(max_length=MAX_MEMBERS)] | None = None
@@ -709,7 +812,11 @@ class Pong(Body, frozen=True, gc=False):
 
 
 class Unknown(Body, frozen=True, gc=False):
-    """A message of an unknown type."""
+    """A message of an unknown type.
+
+    Attributes:
+        raw: The JSON text of the whole message, not only of its `data`.
+    """
 
     raw: str
 

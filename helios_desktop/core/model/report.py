@@ -380,6 +380,12 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
     """One sample of `MemberReport.trend`, which is kept for longer than a whole `Measurement`.
 
     `revision` is as in `MemberStatus`, and the other fields are as in `Measurement`. None means unknown.
+
+    Attributes:
+        at_ns: The time of the sample, in nanoseconds since the epoch.
+        size_bytes: The size of the database file.
+        used_bytes: The part of the file that has data.
+        memory_bytes: The resident memory of the process.
     """
 
     revision: int | None

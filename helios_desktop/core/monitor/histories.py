@@ -116,7 +116,9 @@ def _read_history(path: Path) -> History:
 
 
 def find_history(histories: Iterable[History], key: ClusterKey, members: Collection[str] = ()) -> History | None:
-    """Return the latest history of a cluster; None if it has none. A saved cluster prefers its own.
+    """Return the latest history of a cluster; None if it has none.
+
+    For a saved cluster, a history that belongs to it wins over one that only has its addresses.
 
     Args:
         histories: From `list_histories`.

@@ -127,7 +127,10 @@ class Replay:
             await self._apply(await self._read(lambda: self._plan_move(self._reader.seq_at(at_ns), at_ns)))
 
     async def seek_event(self, number: int) -> bool:
-        """Go to the time of an event. Return False if the event is not stored. Raises `sqlite3.Error`."""
+        """Go to the time of the event with this number in the journal.
+
+        Returns False if the event is not stored. Raises `sqlite3.Error`.
+        """
         async with self._moving:
             move = await self._read(lambda: self._plan_move_to_event(number))
             if move is not None:

@@ -25,7 +25,7 @@ class InstantError(ValueError):
 
 @dataclass(frozen=True)
 class TimeOfDay:
-    """A time of day, on the day of the recording."""
+    """A time on the 24-hour clock. `resolve` places it in a time zone, and on a day of the recording."""
 
     hour: int
     minute: int

@@ -31,7 +31,7 @@ def size_of(path: Path) -> int:
 
 
 def temporary_sibling(path: Path, ending: str) -> Path:
-    """Return a random hidden path in the folder of `path`, with a suffix such as ".part". No file is created.
+    """Return a random hidden path in the folder of `path`, with an `ending` such as ".part". No file is created.
 
     The name is never too long for the file system.
     """

@@ -130,7 +130,7 @@ EXIT_DEADLINE_S: Final = 5.0
 
 
 def exit_now(code: int) -> None:
-    """End the process without cleaning up."""
+    """End the process with the exit status `code`, without cleaning up."""
     if sys.platform == "win32":  # `os._exit` would unload Qt, which can hang
         kernel = ctypes.windll.kernel32
         kernel.TerminateProcess(ctypes.c_void_p(kernel.GetCurrentProcess()), code)

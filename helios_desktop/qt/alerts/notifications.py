@@ -58,7 +58,10 @@ def level_of(alert: Alert) -> Health:
 
 
 def notification_title(alert: Alert, cluster: str) -> str:
-    """Return the title of the notification, such as `prod-eu: Outage`, or `Resolved: prod-eu: Outage (12 s)`."""
+    """Return the title of the notification, such as `prod-eu: Outage`, or `Resolved: prod-eu: Outage (12 s)`.
+
+    `cluster` is the cluster's display name, here `prod-eu`.
+    """
     title = title_of(alert)
     if alert.until_ns is None:
         return f"{cluster}: {title}"

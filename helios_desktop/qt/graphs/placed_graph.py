@@ -71,7 +71,7 @@ class GraphStyle(NamedTuple):
     markers: Sequence[Marker]
 
     def colour_of(self, node: str) -> QColor:
-        """Return the colour of a member, as on its card."""
+        """Return the colour of the member with the ID `node`, as on its card; the accent colour for an unknown ID."""
         member = self.colours.get(node)
         return (
             self.theme.accent if member is None else QColor(member.dark if self.theme.name == "dark" else member.light)

@@ -99,7 +99,7 @@ class ExportDialog(WritingDialog):
         self._run("count", self._count())
 
     def done(self, result: int) -> None:
-        """Cancel what is being counted and read."""
+        """Cancel any counting and reading, and close the dialog with `result`, a `QDialog.DialogCode`."""
         for task in self._running.values():
             self._tasks.cancel(task)
         super().done(result)

@@ -226,7 +226,7 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
 
 
 def stacked(*parts: QWidget | QLayout, spacing: int = SPACE) -> QVBoxLayout:
-    """Return a vertical layout of the parts. A container widget would cut off wrapped text."""
+    """Return a vertical layout of the parts, `spacing` pixels apart. A container widget would cut off wrapped text."""
     column = QVBoxLayout()
     column.setContentsMargins(0, 0, 0, 0)
     column.setSpacing(spacing)

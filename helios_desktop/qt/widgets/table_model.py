@@ -63,7 +63,7 @@ class TableModel(QAbstractTableModel, Generic[Row]):
         return self.titles[section] if role == Qt.ItemDataRole.DisplayRole else None
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return the data of a cell."""
+        """Return a cell's value for a `Qt.ItemDataRole`, from `alignment` or `cell`; None if there is none."""
         if role == Qt.ItemDataRole.TextAlignmentRole:
             return self.alignment(index.column()) | Qt.AlignmentFlag.AlignVCenter
         row = self.row_at(index)

@@ -135,7 +135,10 @@ class Panels(QWidget):
         self.timeline.select(number)
 
     def seek(self, number: int) -> None:
-        """Select an event as `choose` does, and move a replay to its time unless a past incident is shown."""
+        """Select an event as `choose` does, and move a replay to its time unless a past incident is shown.
+
+        `number` is the event's number, not the index of its row.
+        """
         self.choose(number)
         if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
             self._view.navigator.seek_event(number)

@@ -76,7 +76,7 @@ class SigningKeys:
         return self._current
 
     def find(self, kid: str) -> SigningKey | None:
-        """Return the key with this id, or None if it is unknown or expired."""
+        """Return the key named by a token's `kid` (key ID) header, or None if it is unknown or expired."""
         key = self._keys.get(kid)
         return key if key is not None and not self._is_expired(key, self._now_s()) else None
 

@@ -23,6 +23,9 @@ def rate_key(host: str) -> str:
     """Return the key under which an address is counted: the address, or its first 64 bits for IPv6.
 
     One household usually has a whole network of that size.
+
+    `host` is an IP address without a port or brackets; any other text is returned unchanged. An IPv6 key looks like
+    `2001:db8::/64`.
     """
     try:
         address = ipaddress.ip_address(host.partition("%")[0])

@@ -63,7 +63,10 @@ class Certificates:
             raise
 
     async def watch(self, period_s: float = _CHECK_INTERVAL_S) -> None:
-        """Reload the certificate when a file changes, until cancelled. Errors are logged once per change."""
+        """Reload the certificate when a file changes, until cancelled. Errors are logged once per change.
+
+        The files are checked every `period_s` seconds.
+        """
         while True:
             await asyncio.sleep(period_s)
             if self._file_versions() == self._loaded_versions:

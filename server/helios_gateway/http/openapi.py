@@ -163,7 +163,12 @@ class NodeStatus(Struct, frozen=True):
 
 
 class LatencyReport(Struct, frozen=True):
-    """Latency of the node's RPCs: in total, and per peer."""
+    """Latency of the node's RPCs: in total, and per peer.
+
+    Attributes:
+        aggregated: The statistics over all peers.
+        peers: The latency by the peer's node ID.
+    """
 
     aggregated: Stats
     health_summary: HealthSummary

@@ -89,7 +89,10 @@ class SimulationClock:
         self._now_s, self._now_ns = simulated_s, wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: int) -> None:
-        """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes."""
+        """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes.
+
+        The simulation has reached `simulated_s` simulated seconds at `wall_ns`, in nanoseconds since the epoch.
+        """
         self.advance(simulated_s, wall_ns)
         self._simulated_s.append(simulated_s)
         self._wall_ns.append(wall_ns)
@@ -180,7 +183,7 @@ class SimulatedAdmin:
         }
 
     def uptime(self, node: str) -> UptimeStatistics:
-        """Return the uptime statistics."""
+        """Return the uptime statistics of the member named `node`."""
         return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s())
 
     def uptime_history(self, node: str) -> UptimeHistory:
@@ -188,11 +191,11 @@ class SimulatedAdmin:
         return response_bodies.uptime_history(node, self._view(node).uptime, self._now_s(), self._wall_ns)
 
     def snapshot(self, node: str) -> SnapshotStatistics:
-        """Return the facts about the latest snapshot."""
+        """Return the facts about the latest snapshot of the member named `node`."""
         return response_bodies.snapshot_statistics(self._view(node).snapshots, self._now_s())
 
     def metrics(self, node: str) -> MetricsTable:
-        """Return all custom metrics."""
+        """Return all custom metrics of the member named `node`."""
         return response_bodies.metrics_table(self._view(node).metrics)
 
     def _status_peer(self, peer: PeerView, record: PeerRecord | None, now_s: float) -> StatusPeer:
@@ -291,7 +294,7 @@ class SimulatedCluster:
         return response_bodies.latency(self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     def uptime(self, node: str) -> Uptime:
-        """Return the body of `uptime`."""
+        """Return the `data` of an `uptime` message for the member named `node`."""
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
 
     async def run(self) -> None:

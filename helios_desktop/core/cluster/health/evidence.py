@@ -131,7 +131,10 @@ class Evidence:
         return frozenset(found)
 
     def status(self, node: str) -> MemberStatus | None:
-        """Return the member's status if it is valid, and no later change of its role is known."""
+        """Return the member's status if it is valid, and no later change of its role is known.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
+        """
         return self._statuses.get(node)
 
     def _current_status(self, observer: ObserverState) -> MemberStatus | None:
@@ -141,7 +144,10 @@ class Evidence:
         return report.status.value if self.now_ns - report.status.at_ns <= observer.valid_ns else None
 
     def measurements(self, node: str) -> tuple[Measurement, ...]:
-        """Return the member's last measurements, oldest first; none if the latest is not current."""
+        """Return the member's last measurements, oldest first; none if the latest is not current.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
+        """
         return self.measured[node].measurements if node in self.measured else ()
 
     def _is_measured(self, observer: ObserverState) -> bool:
@@ -149,7 +155,10 @@ class Evidence:
         return bool(found) and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
-        """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
+        """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4).
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
+        """
         status = self.status(node)
         is_candidate = node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE)
         if is_candidate or status is None or status.has_leader is not False:
@@ -173,6 +182,8 @@ class Evidence:
         """Return how many of the member's peer links were down in its last measurement; 0 if that is unknown.
 
         Peers that have never run, or have only just been added, do not count.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
         """
         return self._missing_links.get(node, 0)
 
@@ -188,6 +199,8 @@ class Evidence:
         """Return whether the member's `missing_links` point to the member itself, and not to stopped peers.
 
         That is the case if all its links are down, or more links than there are peers without a current measurement.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
         """
         peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         missing = self.missing_links(node)
@@ -195,6 +208,8 @@ class Evidence:
 
     def contacts(self, node: str) -> Mapping[str, PeerContact]:
         """Return the member's contact with each peer from which it expects messages in its present role.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
 
         Returns:
             The contacts by peer id; empty if the member has no current report of them.
@@ -260,6 +275,8 @@ class Evidence:
 
         A server names its member only when it responds. So a member without an observer also counts, if there are at
         least as many failing servers without a name as there are such members.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -269,7 +286,10 @@ class Evidence:
         return len(self.voters) - voters < self.quorum - self.is_half_enough
 
     def has_joined(self, node: str, within_ns: int) -> bool:
-        """Return whether the member was added to the cluster at most `within_ns` before `now_ns`."""
+        """Return whether the member was added to the cluster at most `within_ns` before `now_ns`.
+
+        `node` is a node ID, as in the keys of `ClusterState.members`.
+        """
         added = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in added)
 
@@ -308,7 +328,10 @@ class Evidence:
         return any(since_ns <= rise.after_ns and rise.at_ns <= until_ns for rise in rises)
 
     def leader_of(self, node: str) -> str | None:
-        """Return the leader that a follower names, or else the member that leads its term; None if there is none."""
+        """Return the leader that a follower names, or else the member that leads its term; None if there is none.
+
+        `node` and the result are node IDs. The result is also None if `node` itself leads, or has no valid status.
+        """
         own = self.status(node)
         if own is None or own.role is Role.LEADER or own.has_leader is False:
             return None
@@ -326,5 +349,5 @@ def _is_first_attempt(observer: ObserverState) -> bool:
 
 
 def quorum_of(voters: int) -> int:
-    """Return how many votes a leader needs (Raft paper §5.2)."""
+    """Return the majority of `voters`, the number of voting members including unreachable ones (Raft paper §5.2)."""
     return voters // 2 + 1

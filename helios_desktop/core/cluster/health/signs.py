@@ -32,7 +32,10 @@ STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU ti
 
 
 def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
-    """Return the member's last statuses, oldest first; none unless the latest is valid."""
+    """Return the member's last statuses, oldest first; none unless the latest is valid.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
+    """
     return evidence.valid[node].report.statuses if evidence.status(node) is not None else ()
 
 
@@ -65,6 +68,8 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 
     Either each status has a backlog of at least `MIN_BACKLOG` entries and 0.15 s of work (0.05 s while writes are
     already slow), or twice in a row an entry was still not applied at the next status. False with fewer statuses.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     last = statuses_of(evidence, node)[-3:]
     if len(last) < 3:
@@ -80,6 +85,8 @@ def is_starved(evidence: Evidence, node: str) -> bool:
 
     A slow disk or an overload delays only one of the two. The threshold is raised by the delay of the fastest other
     member, up to `BEYOND_DISTANCE_MS`, because the monitor's own link can cause that part.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -100,20 +107,28 @@ def lately(evidence: Evidence, node: str) -> list[Measurement]:
     """Return the member's recent measurements, oldest first; none if the latest is not current.
 
     Recent means within `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, multiplied by the slowdown of polling.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's latest log syncs averaged `SLOW_SYNC_MS` or more, and took over `HICCUP_MS` in all."""
+    """Return whether a member's latest log syncs averaged `SLOW_SYNC_MS` or more, and took over `HICCUP_MS` in all.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
+    """
     synced = (measurement for measurement in reversed(lately(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
-    """Return whether the member's pending writes amount to a second of work or more, and are not decreasing."""
+    """Return whether the member's pending writes amount to a second of work or more, and are not decreasing.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
+    """
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
@@ -161,6 +176,8 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
     Failures alone are not enough. They can date from before a repair, and etcd also counts a write as failed if its
     client cancels it, however soon.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     if not twice(evidence, node, "failed"):
         return False
@@ -254,7 +271,10 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
 
 
 def has_waiting(evidence: Evidence, node: str) -> bool:
-    """Return whether the member has entries to commit or to apply, or its clients' writes wait or fail."""
+    """Return whether the member has entries to commit or to apply, or its clients' writes wait or fail.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
+    """
     measurements, last = evidence.measurements(node), statuses_of(evidence, node)[-2:]
     is_waiting = len(last) == 2 and all(status.unapplied for status in last)
     if len(last) == 1:

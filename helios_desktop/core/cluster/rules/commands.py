@@ -17,7 +17,7 @@ PLAIN_HOST: Final = re.compile(r"[\w:][\w.:-]*", re.ASCII)
 
 
 def host_of(state: ClusterState, node: str) -> str:
-    """Return the host in the address of a member; "" if that is unknown."""
+    """Return the host, without a port, of the member with the ID `node`; "" if it is unknown or a wildcard."""
     address = state.members[node].address if node in state.members else ""
     host = address.rpartition("://")[2].rpartition(":")[0].strip("[]")
     return "" if host in WILDCARD_HOSTS else host

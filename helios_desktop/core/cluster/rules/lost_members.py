@@ -37,7 +37,10 @@ def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[Mem
 
 
 def is_awaited(facts: Facts, node: str) -> bool:
-    """Return whether a member has never run: its cluster says so, or it was added and has never responded."""
+    """Return whether a member has never run: its cluster says so, or it was added and has never responded.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
+    """
     if node not in facts.members:
         return False
     added = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]

@@ -371,12 +371,12 @@ class Rule:
         """Return `active` or `resolved` with its placeholders filled in.
 
         Args:
-            nodes: The affected members; empty for the whole cluster.
+            nodes: The IDs of the affected members; empty for the whole cluster.
             detail: The measurement for `{detail}`; "" also removes a trailing ` ({detail})`.
             is_probable: Fill in `{probably}`.
             is_over: Use `resolved` instead of `active`.
             duration: With a leading space, such as " for 20 s"; "" for none.
-            is_leader: Add "the leader" after the member's name.
+            is_leader: Add "the leader" after the names. Set it only if `nodes` is just the leader.
         """
         words = sentence_words(
             nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable

@@ -46,7 +46,11 @@ class LoginRequest(Struct, frozen=True, gc=False):
 
 
 class RefreshRequest(Struct, frozen=True, gc=False):
-    """Body of the refresh request."""
+    """Body of the refresh request.
+
+    Attributes:
+        refresh_token: The `LoginAnswer.refresh_token` of the latest login or refresh, not the access token.
+    """
 
     refresh_token: str
 
@@ -55,7 +59,13 @@ class RefreshRequest(Struct, frozen=True, gc=False):
 
 
 class LoginAnswer(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there."""
+    """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there.
+
+    Attributes:
+        token: The access token, without "Bearer ".
+        refresh_token: The token for a `RefreshRequest`; None if the gateway offers no refresh.
+        user_id: The gateway's opaque ID of the account, which need not be the username.
+    """
 
     token: str
     expires_in: float | None = None

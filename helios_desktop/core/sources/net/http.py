@@ -278,7 +278,10 @@ _MAX_RETRY_AFTER_S: Final = 86_400.0
 
 
 def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
-    """Return the time in a header in seconds since the epoch; None if it is missing or invalid."""
+    """Return the time in a header in seconds since the epoch; None if it is missing or invalid.
+
+    The value of the header `name` is an HTTP date, such as `Sun, 06 Nov 1994 08:49:37 GMT`.
+    """
     parts = parsedate_tz(headers.get(name, ""))
     try:
         return None if parts is None else mktime_tz(parts)

@@ -44,7 +44,7 @@ def read_pem(content: bytes) -> X509 | None:
 
 
 def read_der(content: bytes) -> X509 | None:
-    """Return the certificate; None if it is malformed."""
+    """Parse one certificate in binary DER encoding (see `read_pem` for PEM); None if it is malformed."""
     from cryptography import x509  # noqa: PLC0415 - few starts need it
     from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - the same
 

@@ -89,7 +89,10 @@ class NatsClient(Client):
         old_style: bool = False,
         headers: dict[str, Any] | None = None,
     ) -> Msg:
-        """Call nats-py's `Client.request`, with the same arguments and errors, but never lose a cancellation."""
+        """Call nats-py's `Client.request`, with the same arguments and errors, but never lose a cancellation.
+
+        Publishes `payload` on the NATS `subject`, and waits up to `timeout` seconds for the first reply.
+        """
         with cancellable():
             return await super().request(subject, payload, timeout, old_style, headers)
 

@@ -45,7 +45,11 @@ class Freeze(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault",
 
 
 class Thaw(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="thaw"):
-    """Continue a frozen process."""
+    """Continue a frozen process.
+
+    Attributes:
+        node: The name of the frozen node, such as "node2".
+    """
 
     node: str
 

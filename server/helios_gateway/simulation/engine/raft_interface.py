@@ -21,7 +21,7 @@ class Put(Struct, frozen=True, gc=False):
 
 
 class Configuration(Struct, frozen=True):
-    """The voting members, sorted. A server uses it as soon as it is in its log (Raft thesis, 4.1)."""
+    """The sorted names of the voters. A server uses a configuration as soon as it is in its log (Raft thesis, 4.1)."""
 
     voters: tuple[str, ...]
 
@@ -294,7 +294,10 @@ class RequestVote(Struct, frozen=True, gc=False):
 
 
 class VoteReply(Struct, frozen=True, gc=False):
-    """The reply to `RequestVote`."""
+    """The reply to `RequestVote`.
+
+    `sender` and `receiver` are node names, `term` is the sender's term, and `request_id` repeats that of the request.
+    """
 
     sender: str
     receiver: str
@@ -304,7 +307,10 @@ class VoteReply(Struct, frozen=True, gc=False):
 
 
 class InstallSnapshot(Struct, frozen=True, gc=False):
-    """Sends a whole snapshot to a follower that needs entries which the leader's log no longer has."""
+    """Sends a whole snapshot to a follower that needs entries which the leader's log no longer has.
+
+    `sender` names the leader, and `receiver` the follower. The reply repeats `request_id`.
+    """
 
     sender: str
     receiver: str
@@ -314,7 +320,10 @@ class InstallSnapshot(Struct, frozen=True, gc=False):
 
 
 class SnapshotReply(Struct, frozen=True, gc=False):
-    """The reply to `InstallSnapshot`: the follower has everything up to `index`."""
+    """The reply to `InstallSnapshot`: the follower has everything up to `index`.
+
+    `sender` and `receiver` are node names, `term` is the sender's term, and `request_id` repeats that of the request.
+    """
 
     sender: str
     receiver: str
@@ -324,7 +333,10 @@ class SnapshotReply(Struct, frozen=True, gc=False):
 
 
 class TimeoutNow(Struct, frozen=True, gc=False):
-    """Makes a follower start an election immediately, to transfer leadership to it (Raft thesis, 3.10)."""
+    """Makes a follower start an election immediately, to transfer leadership to it (Raft thesis, 3.10).
+
+    `sender` names the leader, and `receiver` the follower.
+    """
 
     sender: str
     receiver: str

@@ -17,6 +17,8 @@ def dropouts_ns(facts: Facts, node: str) -> list[int]:
 
     Times count from the Unix epoch. Only the last `DROPOUTS_NS` under the current leader count. The result is empty if
     no leader is known.
+
+    `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     if facts.leadership.leader is None:
         return []
