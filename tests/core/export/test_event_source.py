@@ -100,6 +100,9 @@ def test_unsaved_events_follow_without_duplicates(recorded: tuple[Path, list[Eve
     source = EventSource(path, in_memory([events[-1], replace(unsaved, at_ns=2 * TWO_RUNS_NS)], end - 1))
     assert [event.type for event in events_in(source)] == [*(event.type for event in events), "error"]
     assert observations_in(source) == [*observations_in(EventSource(path)), unsaved.observation]
+    saved = EventFilter(until_ns=2 * TWO_RUNS_NS)
+    assert observations_in(source, saved) == observations_in(EventSource(path))
+    assert observations_in(EventSource(None, in_memory([unsaved, unsaved]))) == [unsaved.observation]
 
 
 def make_monitor() -> Monitor:

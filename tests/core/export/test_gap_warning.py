@@ -4,6 +4,7 @@ from datetime import UTC
 
 import pytest
 
+from helios_desktop.core.export.markdown import markdown_header
 from helios_desktop.core.export.meta import ExportMeta, gap_warning
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Gap
@@ -29,3 +30,17 @@ def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
     assert gap_warning(meta, UTC).startswith(
         "The export has 2 gaps, the first at 1970-01-01 00:00:03 (n1: no connection)."
     )
+
+
+def test_many_gaps_are_cut_and_deleted_events_are_counted() -> None:
+    gaps = tuple(Gap("n1", "disconnected", second * NS) for second in range(23))
+    meta = ExportMeta("Test", (), 0, gaps=gaps, dropped_events=4)
+    assert gap_warning(meta, UTC).endswith("lists them all. Retention had deleted 4 older events.")
+    assert markdown_header(meta, UTC).splitlines()[2:-3] == [
+        "- Range: nothing was recorded",
+        "- Filter: all rows",
+        "- Gaps:",
+        *(f"  - 1970-01-01 00:00:{second:02}, n1: no connection" for second in range(20)),
+        "  - and 3 more, which a JSON export lists",
+        "  - Retention had deleted 4 older events.",
+    ]

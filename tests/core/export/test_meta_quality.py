@@ -2,12 +2,18 @@
 
 from pathlib import Path
 
-from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.export.meta import quality_lines, states_of
+from helios_desktop.core.cluster.state import ClusterState, MessageCounters, ObserverState, Traffic
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource
+from helios_desktop.core.export.meta import merged_quality, quality_lines, read_meta, states_of
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.timeline import LiveUpdate
 from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live
 from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import record
@@ -42,3 +48,25 @@ def test_polled_member_has_neither_pushed_messages_nor_rest() -> None:
     line = quality_lines(PolledCluster(calm_s=1).state)[0]
     assert "pushed" not in line
     assert "REST" not in line
+
+
+def test_every_count_is_in_the_line_and_is_added_up_over_sessions() -> None:
+    counters = MessageCounters(unknown=3, partly_parsed=4, out_of_order=5, pushed=6, inferred=7)
+    traffic = Traffic(messages=90, malformed=2, lost=8, counters=counters, clock_offset_ns=250_000_000)
+    observer = ObserverState("a", capabilities=Capabilities(numbers_messages=True), traffic=traffic)
+    state = ClusterState(observers={"a": observer}, gaps=tuple(Gap(name, "lost", NS) for name in "abb"))
+    (line,) = quality_lines(state)
+    assert " ".join(line.split()) == (
+        "a: 90 messages, 8 dropped, 2 malformed, 3 of unknown type, 4 partially parsed, 5 out of order, 1 gap, "
+        "6 notifications, 7 changes inferred, clock skew +250 ms"
+    )
+    merged = merged_quality([state, state, ClusterState(observers={"a": ObserverState("a")})])["gateways"]["a"]
+    expected = {"messages": 180, "lost": 16, "lost_estimated": None, "protocol": None, "clock_offset_ms": 250}
+    assert {key: merged[key] for key in expected} == expected
+
+
+def test_export_has_the_gaps_that_touch_its_range() -> None:
+    gaps = tuple(Gap("a", "lost", *times) for times in ((1, 9), (5, 12), (6, None), (15, 30), (20, 30)))
+    live = LiveUpdate([], 0, 0, 0, is_new_log=True, state=ClusterState(gaps=gaps), now_ns=40)
+    with EventSource(None, live).open(Query(filter=EventFilter(since_ns=10, until_ns=20))) as opened:
+        assert read_meta(opened, exported_at_ns=40).gaps == gaps[1:4]

@@ -371,3 +371,39 @@ def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
 def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
     page = report(record(tmp_path / "idle.helios", without_metrics().observations))
     assert "No metrics from a, b and c. Without them" in section(page, "What could not be checked").text
+
+
+@pytest.mark.parametrize(
+    ("snapshots", "errors", "note"),
+    [(3, 1, "Snapshots are left out."), (0, 4, "The first 3 are shown. For all"), (1, 1, "")],
+)
+def test_snapshots_give_way_first_if_there_are_too_many_events(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, snapshots: int, errors: int, note: str
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.MAX_EVENTS", 3)
+    driver = three_live()
+    driver.wait(1)
+    for number in range(snapshots):
+        driver.frame("node1", "snapshot", {"index": 1_000 + number})
+    for number in range(errors):
+        driver.frame("node1", "error", {"error": f"error {number}"})
+    page = report(record(tmp_path / "many.helios", driver.observations), since_ns=driver.now_ns)
+    text = section(page, "Events and evidence").all("p")[0].text
+    assert text.partition(",")[0] == f"{snapshots + errors} events. {note}".strip()
+
+
+def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path: Path) -> None:
+    cluster = PolledCluster(calm_s=4)
+    cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(8)
+    cluster.change("b", started_s=12)
+    cluster.connect("b")
+    cluster.run(4)
+    later = PolledCluster(calm_s=4)
+    later.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    later.run(8)
+    again = [replace(seen, received_ns=seen.received_ns + 600 * NS) for seen in later.observations]
+    page = report(record(tmp_path / "two.helios", cluster.observations, again), about=cluster.incidents[0].key)
+    assert page.one("h1").text.startswith("b was stopped")
+    assert page.one("header").classes() == set(), "this one is over"
+    assert [line.split()[1] for line in sentences(page) if "stopped" in line] == ["c"]

@@ -1,17 +1,36 @@
 """What the report of a period without incidents says was checked."""
 
 import json
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.cluster.state import (
+    BlindSpan,
+    ClusterState,
+    LeadershipSpan,
+    ObserverState,
+    Rise,
+    RoleSpan,
+    WriteHistory,
+)
+from helios_desktop.core.export.report_checks import Checked, what_was_checked
+from helios_desktop.core.export.report_graphs import Curves
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
+from helios_desktop.core.journal.manifest import MissingSpan
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import Capabilities, ListedMember, Role
 from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.etcd.live.metrics import FIELDS
 from tests.support.etcd.real_logs import real_lines
 from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
+from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import Element, record, report, section
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
@@ -78,3 +97,100 @@ def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tm
     observations = [without_fields(item) for item in read_run(RECORDINGS / f"calm{SUFFIX}").product]
     page = report(record(tmp_path / "calm.helios", observations))
     assert GRAPHS["client_bytes"].title in section(page, "What could not be checked").text
+
+
+STATE = ClusterState(
+    members={name: ListedMember(name) for name in "abcd"},
+    observers={
+        name: ObserverState(name, capabilities=Capabilities(status_period_ns=period_s * NS))
+        for name, period_s in (("often", 1), ("rarely", 60))
+    },
+)
+SPAN = 100 * NS, 150 * NS
+
+
+def checked(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> Checked:
+    part = RecordedPart(*SPAN, ClusterState(), state, roles=state.role_spans)
+    found = what_was_checked(RangeSummary([part], missing, ()), curves)
+    assert found is not None
+    return found
+
+
+def said(found: Checked, topic: str) -> str:
+    return " ".join(dict(found.findings)[topic].split())
+
+
+def test_members_are_cleared_only_for_the_time_in_which_they_were_seen() -> None:
+    seen_s = {"a": 105, "b": 120, "c": 130}
+    roles = {name: (RoleSpan(Role.FOLLOWER, 1, at_s * NS, Reachability.REACHABLE),) for name, at_s in seen_s.items()}
+    assert said(checked(replace(STATE, role_spans=roles)), "Members") == (
+        "a took part throughout. For up to 30 s, it is unknown whether b and c took part. "
+        "It is unknown whether d took part. Only the other members reported on a, b and c."
+    )
+
+
+def test_period_counts_only_the_gaps_within_it() -> None:
+    blind = BlindSpan(10 * NS, 20 * NS), BlindSpan(90 * NS, 103 * NS), BlindSpan(145 * NS)
+    found = checked(replace(STATE, blind_spans=blind), missing=[MissingSpan(150 * NS, 160 * NS, "disk full")])
+    assert said(found, "Period") == "42 s. Nothing is known about another 18 s, in 3 gaps."
+
+
+@pytest.mark.parametrize(
+    ("spans", "text"),
+    [
+        ((LeadershipSpan("a", 2, NS, 90 * NS),), "The leader is unknown."),
+        ((LeadershipSpan("a", 2, NS, elected_ns=NS),), "The leader was a in term 2, and there was no election."),
+        ((LeadershipSpan("a", None, NS),), "The leader was a."),
+        ((LeadershipSpan("a", 2, 120 * NS),), "The leader was a in term 2. For 20 s, the leader is unknown."),
+        ((LeadershipSpan("a", None, 102 * NS, elected_ns=102 * NS),), "The leader was a, elected during this period."),
+        (
+            (LeadershipSpan("a", 2, NS, 120 * NS), LeadershipSpan("b", 3, 120 * NS)),
+            "The leaders were a in term 2 and b in term 3.",
+        ),
+    ],
+)
+def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan, ...], text: str) -> None:
+    assert said(checked(replace(STATE, leaderships=spans)), "Leader") == text
+
+
+def test_times_without_writes_and_with_only_logs_are_named() -> None:
+    writes = WriteHistory(rises=tuple(Rise(1, 0, at_s * NS) for at_s in (90, 115, 130)))
+    assert said(checked(replace(STATE, writes=writes, logged_until_ns=110 * NS)), "Writes") == (
+        "For 10 s there are only logs, which show neither writes nor measurements. "
+        "After that: writes were applied, but none in the last 20 s. No outage was seen."
+    )
+
+
+def test_worst_measurements_name_their_members() -> None:
+    keys, store = {graph.title: key for key, graph in GRAPHS.items()}, SeriesStore()
+    measured = {"Log syncs": (9, 2, 2), "WAL fsync p99": (4, 300, 6), "Backend commit p99": (7, 3, 5)}
+    samples = {SeriesKey("rpc_range", "append_entries", "avg"): 900}
+    for title, values in measured.items():
+        samples |= {SeriesKey("measured", keys[title], "value", n): v for n, v in zip("abc", values, strict=True)}
+    for key, value in samples.items():
+        series = Series()
+        series.append(120, value, origin="", is_after_gap=False)
+        store.put(key, series)
+    curves = [Curves(SPAN, [key]) for key in ("latency", keys["Keys"], *(keys[title] for title in measured))]
+    for graph in curves:
+        graph.add(store)
+    found = checked(STATE, curves)
+    assert [(row.title, row.worst.split()[0], row.word, row.member) for row in found.measured] == [
+        ("WAL fsync p99", "≈300", "peak", "b"),
+        ("Backend commit p99", "≈7", "peak", "a"),
+        ("Log syncs", "2", "lowest", "b and c"),
+    ]
+    assert said(found, "Measurements") == (
+        "Above the limit at times, without causing an incident: WAL fsync p99 (≈300 ms on b, limit 128 ms). "
+        "The other measurements stayed within their limits."
+    )
+    assert found.unchecked[0] == "Not measured: Keys. Nothing was measured on d."
+    assert found.lines[1].endswith(found.unchecked[0])
+
+
+def test_check_needs_the_data_of_every_member() -> None:
+    cluster, is_checked = PolledCluster(calm_s=2), []
+    for name in "abc":
+        cluster.present_certificate(name, 300)
+        is_checked.append("Certificate expires" in said(checked(cluster.state), "Other checks"))
+    assert is_checked == [False, False, True]

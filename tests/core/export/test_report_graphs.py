@@ -10,16 +10,20 @@ from helios_desktop.core.cluster.history.series import Series, SeriesKey, Series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_graphs import (
     COLUMNS,
+    MAX_CURVES,
     Bar,
     Curve,
     Curves,
     add_bar,
     axis_ticks,
+    chart,
     graph,
     spread,
     y_on,
 )
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.time_axis import AxisRange
+from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.timestamps import NS
 from tests.support.guide_messages import GATEWAY, Guide
@@ -124,3 +128,51 @@ def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
         ("Latency of request_vote", "7"),
     ]
     assert {line.name for line in drawn[0].lines} == {"avg", "min", "max"}
+
+
+def test_bars_join_only_their_neighbours_and_stay_within_the_chart() -> None:
+    bars: list[Bar] = []
+    for kind, since_s, until_s, name in (
+        ("follower", 60, 90, "follower"),
+        ("follower", 90, 120, "follower"),
+        ("follower", 180, 240, "follower"),
+        ("candidate", 240, 246, "too narrow for a label"),
+        ("leader", 300, 300, "too short to be seen"),
+        ("leader", 301, 360, "term 3"),
+        ("lost", 600, 700, "stopped"),
+    ):
+        add_bar(bars, kind, (since_s * NS, until_s * NS), SPAN, TimeFormatter(UTC, *SPAN), name)
+    expected = [(10, 10, ""), (30, 10, ""), (40, 1, ""), (50, 10, "term 3"), (99.85, 0.15, "stopped")]
+    assert [(bar.x, bar.width, bar.text) for bar in bars] == expected
+
+
+def test_gaps_are_hatched_visibly_and_only_within_the_chart() -> None:
+    gaps_ms = (-9_000, -5_000), (60_000, 120_000), (300_000, 300_100), (300_060, 300_070), (599_999, 700_000)
+    missing = [MissingSpan(since * NS // 1_000, until * NS // 1_000, "disk full") for since, until in gaps_ms]
+    summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState())], missing, ())
+    drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None)
+    assert [(bar.x, bar.width) for bar in drawn.shades] == [(10, 10), (50, 0.15), (99.85, 0.15)]
+
+
+def store_of(time_s: float, *keys: SeriesKey) -> SeriesStore:
+    store = SeriesStore()
+    for key in keys:
+        series = Series()
+        series.append(time_s, 5, origin="", is_after_gap=False)
+        store.put(key, series)
+    return store
+
+
+def test_lines_are_limited_in_number_and_end_with_their_run() -> None:
+    curves, keys = Curves(SPAN, ["lag"]), [SeriesKey("lag", f"n{number}", "value") for number in range(MAX_CURVES + 1)]
+    for time_s in 10, 11, 12, 13:
+        curves.add(store_of(time_s, *keys), is_new_run=time_s == 12)
+    ((_shown, lines),) = curves.graphs(ClusterState())
+    assert [drawn.path(float).count("M") for _line, drawn in lines] == [2] * MAX_CURVES
+
+
+def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
+    curves = Curves(SPAN, ["latency"])
+    curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")))
+    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
+    assert ([line.name for line in drawn.lines], drawn.extreme) == (["max"], "")

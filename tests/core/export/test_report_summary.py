@@ -74,11 +74,6 @@ def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title
     assert ("it is unknown whether writes worked" in headline(found)[1]) is not wrote
 
 
-def test_slow_writes_are_the_title_if_none_stopped() -> None:
-    found = summary_of(incident("slow_disk", "node2", 100, 150, wrote=True, slow_s=40))
-    assert headline(found)[0] == "Writes were slow"
-
-
 @pytest.mark.parametrize(("node", "title"), [("", "Data was lost"), ("node2", "Writes continued")])
 def test_lost_data(node: str, title: str) -> None:
     assert headline(summary_of(incident("data_lost", node, 59, 70, wrote=True)))[0] == title
@@ -95,3 +90,32 @@ def test_without_any_leader_nothing_is_claimed() -> None:
 def test_lost_data_is_the_title_even_if_another_fault_lasts() -> None:
     lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 120)
     assert headline(summary_of(replace(stopped, faults=(*lost.faults, *stopped.faults))))[0] == "Data was lost"
+
+
+@pytest.mark.parametrize(
+    ("cause", "more", "title", "ending"),
+    [
+        ("frozen", {"slow_s": 40}, "Writes were slow", " All are resolved."),
+        ("frozen", {"is_begin_seen": False}, "No outage was seen", " All are resolved."),
+        ("frozen", {"ending": Ending.EXPIRED}, "Writes continued", ""),
+        ("frozen", {"until_s": None}, "Writes continued", " At the end of this report, at least one was not resolved."),
+        ("data_differs", {}, "Data differed between members", " All are resolved."),
+    ],
+)
+def test_one_of_two_incidents_decides_the_headline(cause: str, more: dict[str, Any], title: str, ending: str) -> None:
+    fields: dict[str, Any] = {"until_s": 150, "wrote": True} | more
+    found = summary_of(incident(cause, "node2", 100, **fields), incident("stopped", "node3", 200, 250, wrote=True))
+    assert headline(found) == (title, f"There were 2 incidents.{ending}")
+
+
+def test_worst_danger_to_the_data_is_the_title() -> None:
+    lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 100, 120)
+    found = summary_of(replace(stopped, faults=(*lost.faults, *stopped.faults)), incident("data_differs", "", 200, 210))
+    assert headline(found)[0] == "Data was lost"
+
+
+def test_last_session_without_data_does_not_hide_the_earlier_ones() -> None:
+    empty = RecordedPart(ns(700), ns(800), ClusterState(), ClusterState())
+    assert headline(summarize_range([*summary_of().sessions, empty], ())) == ("No incidents", "The leader is unknown.")
+    found = summary_of(incident("stopped", "node2", 10, 20), incident("frozen", "node3", 100))
+    assert headline(summarize_range([*found.sessions, empty], ()))[1].endswith("end of at least one was not recorded.")

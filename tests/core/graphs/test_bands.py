@@ -1,8 +1,10 @@
 """Red is for what is proved. What is possible, and time without a connection, is hatched."""
 
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.bands import Band, bands
+from helios_desktop.core.cluster.state import BlindSpan, ClusterState
+from helios_desktop.core.graphs.bands import Band, bands, label_order, label_sides
 from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
@@ -60,3 +62,30 @@ def test_lost_connection_stays_hatched_beside_a_time_with_the_status_turned_off(
 def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
     state = ClusterState(now_ns=40, outages=(Outage((8, 11), 14, 17),))
     assert len(bands([Period(0, 20, state, {}, ()), Period(20, 40, state, {}, ())], 0, 40)) == 1
+
+
+def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -> None:
+    blind = tuple(BlindSpan(since * NS, until * NS) for since, until in ((5, 15), (30, 90), (100, 130), (140, 170)))
+    off = tuple(Gap("", "topic_off", since * NS, until * NS, Topic.STATUS) for since, until in ((50, 60), (105, 125)))
+    periods = [
+        Period(10 * NS, 150 * NS, ClusterState(blind_spans=blind, off_spans=off), {}, ()),
+        Period(151 * NS, 180 * NS, ClusterState(), {}, ()),
+        Period(190 * NS, 200 * NS, ClusterState(), {}, ()),
+    ]
+    every = [Band(since * NS, until * NS) for since, until in ((10, 15), (30, 50), (60, 90), (140, 150), (180, 190))]
+    assert sorted(bands(periods, 0, 200 * NS)) == every
+    assert sorted(bands(periods, 40 * NS, 140 * NS)) == every[1:3]
+    outage = Outage((1, 2), 30, 31)
+    assert bands([Period(10, 20, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(10, 20, outage, (10, 20))]
+
+
+def test_labels_go_to_the_worst_bands_first_and_keep_away_from_other_bands() -> None:
+    outage = Outage((0, 0), 1, 1)
+    red, short, long = Band(100, 110, outage, (100, 110)), Band(130, 150, outage), Band(180, 400, outage)
+    found = [short, long, Band(900, 950), red]
+    assert label_order(found) == [red, long, short]
+    assert [label_sides(band, found, TimeScale(0, 1_000, 1_000), 30) for band in (red, short, long)] == [
+        [(100, -1), (110, 1)],
+        [],
+        [(400, -1), (400, 1)],
+    ]

@@ -1,13 +1,21 @@
 """Which graphs there are."""
 
+import math
 from typing import get_args
 
 import pytest
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.core.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
+from helios_desktop.core.graphs.definitions import (
+    latency_choices,
+    latency_graph,
+    measured_graphs,
+    metric_graphs,
+    standard_graphs,
+)
 from tests.support.fakes import FakeCluster
+from tests.support.fold_driver import FoldDriver, three_live
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "held", "messages"}))
@@ -27,3 +35,44 @@ def test_graph_of_a_rule_is_offered_only_if_it_has_a_series(name: str) -> None:
     (graph,) = measured_graphs([SeriesKey("measured", name, "value", "10.0.0.1:2379")])
     declared = GRAPHS[name]
     assert (graph.key, graph.quantity.unit, graph.threshold) == (name, declared.unit, declared.threshold)
+
+
+def test_each_choice_of_latency_has_its_title_and_lines() -> None:
+    keys, state = (
+        [
+            SeriesKey("peer", "b", "p50"),
+            SeriesKey("peer", "b", "p99"),
+            SeriesKey("peer", "c", "p99", "another gateway"),
+            SeriesKey("rpc", "vote", "p50"),
+            SeriesKey("rpc_range", "append_entries", "avg"),
+            SeriesKey("rpc_range", "snapshot", "avg"),
+            SeriesKey("rpc_range", "snapshot", "max"),
+            SeriesKey("rpc_range", "snapshot", "interval mean"),
+        ],
+        three_live().state,
+    )
+    graphs = [latency_graph(keys, rpc, name) for rpc, names in latency_choices(keys, state).items() for name in names]
+    assert [
+        (graph.title, *(line.name + " (faint)" * line.is_faint for line in graph.lines(keys, state)))
+        for graph in graphs
+    ] == [
+        ("Latency p99", "b"),
+        ("Latency p50 and p99", "b p50 (faint)", "b p99"),
+        ("Latency p50", "b"),
+        ("vote p50", "followers"),
+        ("Latency of snapshot", "interval mean", "avg (faint)", "max"),
+        ("Latency of snapshot", "interval mean"),
+        ("Latency of snapshot", "interval mean", "avg (faint)"),
+        ("Latency of snapshot", "max"),
+    ]
+    assert [graph.title for graph in graphs if math.isfinite(graph.threshold)] == ["Latency p50"]
+    assert [graph.caption.startswith("avg is a total") for graph in graphs[4:]] == [True, True, True, False]
+    assert graphs[-1].lines(keys, state)[0].sender == "the leader"
+    assert [line.member for line in graphs[1].lines(keys, state)] == ["b", "b"]
+
+
+def test_empty_graphs_of_a_single_member_say_so() -> None:
+    alone = FoldDriver("node1")
+    alone.beat(members=("node1",))
+    for graph in standard_graphs()[:2]:
+        assert [" only " in graph.placeholder(driver.state) for driver in (alone, three_live())] == [True, False]

@@ -1,11 +1,14 @@
 """The lane of a member agrees with that of the leaders."""
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import leader_lane, member_lanes
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.cluster.history.roles import LeadershipInterval
+from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
+from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes
+from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
+from tests.support.fold_driver import three_live
+from tests.support.incidents import incident_of
 
 
 def test_leader_does_not_lead_during_an_outage_and_repeated_trouble_is_one_part() -> None:
@@ -26,3 +29,39 @@ def test_leader_does_not_lead_during_an_outage_and_repeated_trouble_is_one_part(
         ("lost", 13, 30, "unreachable"),
         ("candidate", 30, 40, "candidate"),
     ]
+
+
+def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
+    def role(name: Role | None, since_ns: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
+        return RoleSpan(name, 1, since_ns, reach)
+
+    follower, stop = role(Role.FOLLOWER, 0), incident_of("stopped", ["node2"], 30, 40)
+    state = ClusterState(
+        members=three_live().state.members,
+        leaderships=(LeadershipSpan("node1", 1, 0),),
+        blind_spans=(BlindSpan(50, 60), BlindSpan(90)),
+        role_spans={
+            "node1": (role(Role.LEADER, 0),),
+            "node2": (follower, role(Role.FOLLOWER, 30, Reachability.UNREACHABLE), role(Role.CANDIDATE, 40)),
+            "node3": (follower, role(Role.LEADER, 15), role(Role.FOLLOWER, 25), role(Role.CANDIDATE, 120)),
+            "removed early": (follower, role(None, 15)),
+            "removed late": (follower, role(None, 70)),
+        },
+    )
+    periods = [Period(10, 100, state, {}, (IncidentMark(stop, 1),))]
+    leads = leader_lane(periods, 20)
+    assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
+    assert leader_lane(periods, 55) == leads[1:]
+    lanes = member_lanes(periods, leads, 20)
+    assert {node: [part[1:4] for part in parts] for node, parts in lanes.items()} == {
+        "node1": [(10, 50, "leader"), (50, 60, "unknown"), (60, 90, "leader"), (90, 100, "unknown")],
+        "node2": [(10, 30, "follower"), (30, 40, "stopped"), (40, 100, "candidate")],
+        "node3": [(15, 25, "unknown"), (25, 100, "follower")],
+        "removed late": [(10, 70, "follower")],
+    }
+
+
+def test_three_elections_in_quick_succession_are_a_crowd() -> None:
+    terms = {0: 1, 100: 2, 105: 3, 107: 3, 110: 4, 200: 5, 205: 6}
+    leads = [LeadershipInterval("a", term, at_ns, at_ns + 1) for at_ns, term in terms.items()]
+    assert crowded_elections(leads, 10) == [Elections(100, 110, 3)]

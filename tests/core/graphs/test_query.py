@@ -25,7 +25,14 @@ from helios_desktop.core.graphs import query
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.query import combined, period_in_memory, read_periods, start_of
+from helios_desktop.core.graphs.query import (
+    combined,
+    message_of,
+    period_in_memory,
+    read_message,
+    read_periods,
+    start_of,
+)
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
@@ -36,6 +43,7 @@ from helios_desktop.core.recordings import state_at
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.support.examples import examples
+from tests.support.fold_driver import three_live
 from tests.support.journals import ABOUT, NS, OBSERVER, START_NS, status
 
 RATE: Final = SeriesKey("commit_rate", "", "value")
@@ -156,3 +164,20 @@ def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkey
     assert len(rates.values) < 35
     assert period.is_reduced
     assert (rates.values.min(), rates.values.max()) == (5, 900)
+
+
+def test_periods_end_with_the_range_and_only_samples_have_a_message(tmp_path: Path) -> None:
+    record(tmp_path / "journal", [[1] * 5] * 4, every_s=100)
+    with JournalReader(tmp_path / "journal") as reader:
+        periods = read_periods(reader, START_NS + 110 * NS, START_NS + 220 * NS)
+        messages = [read_message(reader, RATE, START_NS + at_s * NS) for at_s in (10, 12)]
+    assert [[(at_ns - START_NS) // NS for at_ns in period[:2]] for period in periods] == [[110, 130], [200, 220]]
+    assert messages == [(status(10, commit=15), ""), None]
+
+
+def test_message_behind_a_sample_is_of_its_time_or_else_from_the_leader() -> None:
+    driver = three_live()
+    driver.wait(2)
+    driver.status("node2")
+    found = [message_of(driver.state, RATE, driver.now_ns - ago_s * NS) for ago_s in (0, 1, 3)]
+    assert [message and message.observer for message in found] == ["node2", "node1", None]

@@ -14,16 +14,19 @@ from helios_desktop.core.cluster.history.series import Series, SeriesKey, Series
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import (
     EMPTY,
+    band_edges,
+    extents,
     growth,
     joined,
     part_of,
     polyline,
+    sample_on_line,
     split_at,
     stepped,
     times_without_data,
     value_at,
 )
-from helios_desktop.core.graphs.time_axis import AxisRange, axis_range, time_ticks
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, axis_range, axis_title, time_ticks
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     bytes_text,
@@ -234,3 +237,64 @@ def test_series_start_no_later_than_the_observation_of_their_first_sample() -> N
         series.append(at_ns / NS, 1.0, origin="", is_after_gap=False)
         book.put(SeriesKey("term", "", "value"), series)
         assert at_ns - 1_000 < start_of(book, 0) <= at_ns
+
+
+def test_series_are_complete_since_the_last_one_that_dropped_samples() -> None:
+    book, lines = SeriesStore(), [series([1, 2, 3], start_s=start_s) for start_s in (10, 20)]
+    for name, line in zip("ab", lines, strict=True):
+        book.put(SeriesKey("lag", name, "value"), line)
+    assert round(start_of(book, 0) / NS) == 10
+    for line in lines:
+        line.limit(2)
+    assert round(start_of(book, 0) / NS) == 21
+
+
+def test_extents_crossings_and_areas_follow_the_segments() -> None:
+    line = polyline(series([1, 2, 6, 14, 3]), 990, 1100, 800)
+    assert extents(line, 1001.5, 1002.75).T.tolist() == [[4, 6], [6, 12]]
+    assert split_at(line, 3)[1].x.tolist() == [1001.25, 1002, 1003, 1004]
+    lower, upper = band_edges(polyline(series([0] * 4, gap_before=frozenset({2})), 990, 1100, 800), line)
+    assert (lower.y.tolist(), upper.y.tolist()) == ([0] * 4, [1, 2, 6, 14])
+    assert lower.joins.tolist() == [True, False, True, False]
+
+
+def test_pointer_finds_the_nearest_extreme_or_sample_but_nothing_in_a_gap() -> None:
+    line = series([9, 1, 9, 2, 3], gap_before=frozenset({4}))
+    assert [sample_on_line(line, 1001.4, 0, 4, sign) for sign in (1, -1)] == [(1002, 9), (1001, 1)]
+    assert [sample_on_line(line, at_s, 0.1, 0, 1) for at_s in (999, 1001.4, 1003.4)] == [None, (1001, 1), None]
+    assert sample_on_line(line, 1003.4, 0.1, 0.5, 1) == (1003, 2)
+
+
+def test_gaps_are_kept_by_parts_and_clipped_to_the_range() -> None:
+    whole = joined([series([1, 2], start_s=start_s) for start_s in (100, 105, 200, 300)], [50, 102, 400])
+    assert whole.breaks_s.tolist() == [105, 200, 300]
+    assert part_of(whole, 150, 250).breaks_s.tolist() == [200]
+    line = polyline(whole, 0, 400, 800)
+    assert times_without_data([line], 150, 180, 6) == [(150, 180)]
+    assert times_without_data([line], 100, 300, 5) == []
+
+
+@pytest.mark.parametrize(
+    ("values", "is_level", "expected"),
+    [
+        ([1, 10], False, AxisRange(0, 16)),
+        ([0.99, 50], False, AxisRange(1, 100, is_log=True)),
+        ([1e-9, 50], False, AxisRange(1e-4, 100, is_log=True, has_zero=True)),
+        ([5, 500], True, AxisRange(0, 600)),
+        ([50, 52], True, AxisRange(49, 53)),
+        ([2, 3], True, AxisRange(0, 4)),
+    ],
+)
+def test_axis_is_round_and_fits_its_values(values: list[float], is_level: bool, expected: AxisRange) -> None:
+    axis = axis_range(np.array(values), values[0], is_whole=False, is_level=is_level)
+    assert axis == expected
+    assert axis.is_log or np.diff(axis.position(np.array([axis.low, axis.top]))).tolist() == [1]
+
+
+def test_time_axis_ends_at_its_edges_and_names_a_past_day() -> None:
+    scale, later_ns = TimeScale(100 * NS, 200 * NS, 50), 300_000 * NS
+    assert [scale.at(x) / NS for x in (-1, 10, 51)] == [100, 120, 200]
+    assert [scale.clip(at_s * NS) for at_s in (0, 120, 300)] == [0, 10, 50]
+    assert [axis_title(scale, TimeStyle.UTC, now_ns) for now_ns in (300 * NS, later_ns)] == ["UTC", "1 Jan, UTC"]
+    assert axis_title(scale, TimeStyle.RELATIVE, later_ns) == axis_title(scale, TimeStyle.RELATIVE, 300 * NS)
+    assert plain_numbers("|".join(time_ticks(9, 11, 1, TimeStyle.RELATIVE, 10).values())) == "-1 s|0 s|+1 s"

@@ -79,3 +79,18 @@ def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> No
         for timeline in (stored, followed(driver.observations)):
             assert timeline.counts(chosen)[RowKind.ERRORS] == len(left)
             assert [row.rest for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS}), chosen))] == left
+
+
+def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> None:
+    def texts(kind: RowKind, duration_ns: int | None = None, *, has_older: bool = False) -> list[str]:
+        rows = (
+            Row(key=str(at_s), at_ns=at_s * NS, kind=kind, type="", subject="a", event=at_s, duration_ns=duration_ns)
+            for at_s in (100, 110, 150)
+        )
+        return [group.row.text for group in group_repeats(rows, UTC, has_older=has_older)]
+
+    assert texts(RowKind.OTHER) == ["a (3 times until 00:02:30)"]
+    assert texts(RowKind.OTHER, has_older=True) == ["a (at least 3 times until 00:02:30)"]
+    assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
+    assert texts(RowKind.ELECTIONS) == ["a", "a (and 1 other change of role until 00:01:50)"]
+    assert group_repeats([], UTC, has_older=True) == []

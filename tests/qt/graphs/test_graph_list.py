@@ -5,12 +5,16 @@ import pytest_asyncio
 from PySide6.QtCore import QModelIndex, Qt
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication, QMenu
+from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.qt.graphs.graph_list import GraphList
+from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
-from tests.qt.graphs.driver import place
+from tests.qt.graphs.driver import drawn, place
 from tests.support.fakes import FakeCluster, show
+from tests.support.recordings import go_on
 from tests.support.waiting import until
 
 NODES = ("node1", "node2", "node3")
@@ -142,13 +146,6 @@ async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(w
     assert in_view(window) == [*usual, "requests"]
 
 
-@pytest.mark.parametrize("key", [Qt.Key.Key_Return, Qt.Key.Key_Space])
-async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt.Key) -> None:
-    window.panels.graph_list.setCurrentIndex(row(window, "sessions"))
-    QTest.keyClick(window.panels.graph_list, key)
-    assert "sessions" in in_view(window)
-
-
 async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: FakeCluster) -> None:
     timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
     for number in range(30):
@@ -184,3 +181,59 @@ async def test_rows_stay_in_order_while_headings_change_at_any_height(window: Ma
         charts.range.follow(60)
         assert titles() == before
         assert (listed.currentIndex().data(), listed.verticalScrollBar().value()) == ("sessions", position)
+
+
+@pytest.fixture
+def listed(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> GraphList:
+    """Return a list in a window of its own, which is not shown yet."""
+    show(panel.view, live.monitor)
+    made = GraphList(panel)
+    qtbot.addWidget(made)
+    made.resize(500, 300)
+    return made
+
+
+def test_list_is_used_by_keyboard_and_dims_old_values(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
+    report(live, 3)
+    drawn(panel)
+    listed.show()
+    items, theme = {key.title: item for key, item in listed.rows.items()}, panel.view.theme
+    for title, item in items.items():
+        assert item.isDisabled() == item.font(0).bold() == (title in ("Custom metrics", "More graphs"))
+    listed.setCurrentIndex(QModelIndex())
+    QTest.keyClick(listed, Qt.Key.Key_Return)
+    listed.setCurrentItem(items["requests"])
+    QTest.keyClick(listed, Qt.Key.Key_Down)
+    item = items["sessions"]
+    assert not item.icon(4).isNull()
+    assert (
+        item.data(2, Qt.ItemDataRole.TextAlignmentRole) == Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter
+    )
+    assert [item.foreground(at).color() for at in (0, 2, 3)] == [theme.text, theme.text, theme.text_tertiary]
+    for key, action in (Qt.Key.Key_Return, "remove"), (Qt.Key.Key_Space, "add"):
+        QTest.keyClick(listed, key)
+        assert drawn(panel).shown.has("metric:gauge:sessions") == (action == "remove")
+        assert f"Click to {action} its graph." in listed.currentIndex().data(Qt.ItemDataRole.ToolTipRole)
+    listed.hide()
+    live.now_s += 60
+    panel.refresh()
+    listed.show()
+    assert listed.currentIndex().siblingAtColumn(2).data(Qt.ItemDataRole.ForegroundRole).color() == theme.text_tertiary
+    listed.resize(500, 2 * listed.sizeHintForRow(0))
+    QApplication.processEvents()
+    assert listed.viewport().rect().contains(listed.visualRect(listed.currentIndex()).center())
+
+
+def test_sparkline_rises_within_its_cell(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
+    for value in [-10] * 8 + [10] * 4:
+        live.frame("node1", "custom_metrics", {"balance": {"type": "gauge", "value": value}})
+        go_on(live, 5)
+    panel.range.follow(60)
+    drawn(panel)
+    listed.setStyleSheet("QTreeView::item { height: 40px }")
+    listed.show()
+    cell = listed.viewport().grab(listed.visualRect(listed.model().index(1, 1))).toImage()
+    for share, height in (0.2, cell.height() - 7), (0.3, cell.height() - 7), (0.85, 6):
+        x = round(share * cell.width())
+        inked = [y for y in range(3, cell.height() - 3) if cell.pixel(x, y) != cell.pixel(x, 3)]
+        assert min(inked) == pytest.approx(height, abs=1)

@@ -1,28 +1,30 @@
-"""The lanes never show two leaders at once, or one during an outage."""
+"""The lanes show each role at its time, and never two leaders at once, or one during an outage."""
 
 from collections.abc import Sequence
 
 import pytest
-from PySide6.QtGui import QImage, QPainter
+from msgspec.structs import replace
+from PySide6.QtGui import QImage
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, RoleSpan, assess
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan, assess
+from helios_desktop.core.graphs.bands import Band
+from helios_desktop.core.graphs.lanes import Part
+from helios_desktop.core.graphs.periods import IncidentMark, Period
 from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.health import MemberHealth, Reachability
+from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.lanes import Lane, Lanes
-from helios_desktop.qt.graphs.placed_graph import GraphStyle
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns, boxes, event_at
 from helios_desktop.qt.style.theme import DARK
+from tests.qt.graphs.sheet import HATCH_PX, NAMES, SCALE, STYLE, WIDTH, Text, column, filled, marked, painted, row
+from tests.support.fakes import FakeCluster
 
-NAMES = ("a.example.org", "b.example.org")
-WIDTH = 1_000
+LINE_Y = 18
 
 
 def lanes_of(turns: Sequence[tuple[int, int]], end_s: int, outages: tuple[Outage, ...] = ()) -> Lanes:
@@ -47,16 +49,13 @@ def lanes_of(turns: Sequence[tuple[int, int]], end_s: int, outages: tuple[Outage
     return lanes
 
 
+def paint(lanes: Lanes, lane: Lane | None, *bands: Band) -> tuple[QImage, list[Text]]:
+    return painted(lambda painter: lanes.paint(painter, STYLE._replace(bands=bands), lane, is_past=False), LINE_Y)
+
+
 def leading(lanes: Lanes, lane: Lane | None) -> set[int]:
     """Draw a lane, and return the pixels in which it shows a leader."""
-    picture = QImage(WIDTH, 24, QImage.Format.Format_RGB32)
-    picture.fill(DARK.background)
-    painter = QPainter(picture)
-    painter.translate(0, 18)
-    style = GraphStyle(DARK, measures_for(WIDTH), TimeStyle.UTC, short_names(NAMES), {}, (), ())
-    lanes.paint(painter, style, lane, is_past=False)
-    painter.end()
-    return {x for x in range(WIDTH) if picture.pixelColor(x, 18) == DARK.accent}
+    return {x for x, colour in enumerate(row(paint(lanes, lane)[0], LINE_Y)) if colour == DARK.accent}
 
 
 def test_leaders_that_change_within_a_pixel_do_not_lead_at_once(qapp: QApplication) -> None:
@@ -72,27 +71,132 @@ def test_old_leader_does_not_lead_during_the_outage_or_after_it(qapp: QApplicati
     assert [leading(lanes, lane) for lane in lanes.lanes] == [set(range(400)), set(range(500, WIDTH))]
 
 
-def test_each_leader_that_has_room_is_named_by_its_short_name(
-    qapp: QApplication, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    written: list[str] = []
-    monkeypatch.setattr("helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(arguments[3]))
-    leading(lanes_of([(0, 0), (500, 1), (502, 0), (534, 1)], 1_000), None)
-    assert written == ["a, term 1", "a", "b, term 4"]
-    written.clear()
-    leading(lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000), None)
-    assert written == ["3 elections", "a, term 1", "b, term 4"]
+def words(lanes: Lanes, lane: Lane | None) -> list[str]:
+    return [text.words for text in paint(lanes, lane)[1]]
 
 
-@pytest.mark.parametrize(("lasted_ns", "expected"), [(3 * NS, ["candidate"]), (NS // 100, [])])
+def spans(*roles: tuple[float, Role | None]) -> tuple[RoleSpan, ...]:
+    """Return from which second on a member had which role. With None, it was unreachable."""
+    return tuple(
+        RoleSpan(
+            role or Role.UNKNOWN, 2, round(since_s * NS), Reachability.REACHABLE if role else Reachability.UNREACHABLE
+        )
+        for since_s, role in roles
+    )
+
+
+def lanes_in(state: ClusterState, *incidents: Incident) -> Lanes:
+    """Return the lanes for the first 1 000 of 1 200 seconds, with the first incident in focus."""
+    lanes, marks = Lanes(), tuple(IncidentMark(incident, 0) for incident in incidents)
+    lanes.update([Period(0, 1_200 * NS, state, SeriesStore(), marks)], state.health, SCALE, *incidents[:1])
+    return lanes
+
+
+def test_each_leader_that_has_room_is_named_and_crowded_elections_are_counted(qapp: QApplication) -> None:
+    assert words(lanes_of([(0, 0), (500, 1), (502, 0), (534, 1)], 1_000), None) == ["a, term 1", "a", "b, term 4"]
+    lanes = lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000)
+    assert [words(lanes, lane) for lane in (None, *lanes.lanes)] == [
+        ["a, term 1", "3 elections", "b, term 4"],
+        ["leader, term 1", "3 elections"],
+        ["leader, term 4"],
+    ]
+    assert filled(row(paint(lanes, None)[0], LINE_Y), DARK.warning) == [500, 530]
+
+
+@pytest.mark.parametrize(("lasted_s", "expected"), [(3, ["candidate"]), (0.01, [])])
 def test_short_time_without_a_leader_is_named_unless_it_is_only_the_vote(
-    qapp: QApplication, monkeypatch: pytest.MonkeyPatch, lasted_ns: int, expected: list[str]
+    qapp: QApplication, lasted_s: float, expected: list[str]
 ) -> None:
-    written: list[str] = []
-    monkeypatch.setattr("helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(arguments[3]))
-    roles = ((Role.FOLLOWER, 0), (Role.CANDIDATE, 500 * NS), (Role.FOLLOWER, 500 * NS + lasted_ns))
-    spans = tuple(RoleSpan(role, 2, since_ns, Reachability.REACHABLE) for role, since_ns in roles)
-    state, lanes = ClusterState(role_spans={NAMES[0]: spans}, now_ns=1_000 * NS), Lanes()
-    lanes.update([Period(0, state.now_ns, state, SeriesStore(), ())], assess(state), TimeScale(0, state.now_ns, WIDTH))
-    leading(lanes, lanes.lanes[0])
-    assert written == expected
+    roles = spans((0, Role.FOLLOWER), (990, Role.CANDIDATE), (990 + lasted_s, Role.FOLLOWER))
+    lanes = lanes_in(ClusterState(role_spans={NAMES[0]: roles}))
+    assert words(lanes, lanes.lanes[0]) == expected
+
+
+def test_each_part_of_a_failover_is_drawn_at_its_time(qapp: QApplication) -> None:
+    state = ClusterState(
+        leaderships=(
+            LeadershipSpan(NAMES[0], 1, 0, 200 * NS),
+            LeadershipSpan(NAMES[1], 2, 300 * NS, 900 * NS),
+            LeadershipSpan(NAMES[1], 3, 900 * NS, None),
+        ),
+        outages=(Outage((200 * NS, 200 * NS), 300 * NS, 300 * NS, is_leaderless=True),),
+        blind_spans=(BlindSpan(500 * NS, 550 * NS),),
+        off_spans=(Gap("", "topic_off", 800 * NS, topic=Topic.STATUS),),
+        role_spans={
+            NAMES[0]: spans(
+                (0, Role.LEADER),
+                (200, None),
+                (350, Role.FOLLOWER),
+                (400, Role.UNKNOWN),
+                (450, Role.FOLLOWER),
+                (1_100, None),
+            ),
+            NAMES[1]: spans((0, Role.FOLLOWER), (200, Role.CANDIDATE), (300, Role.LEADER)),
+        },
+    )
+    lanes, off = lanes_in(state), (806, "Status is turned off")
+    drawn = [paint(lanes, lane, Band(700 * NS, 750 * NS)) for lane in (None, *lanes.lanes)]
+    assert [[(round(text.left), text.words) for text in texts] for _picture, texts in drawn] == [
+        [(0, "a, term 1"), (206, "no leader"), (306, "b, term 2"), (556, "b, term 2"), off],
+        [(0, "leader, term 1"), (206, "unreachable"), off],
+        [(206, "candidate"), (306, "leader, term 2"), (556, "leader, term 2"), off],
+    ]
+    cluster, old, new = (row(picture, LINE_Y) for picture, _texts in drawn)
+    assert filled(cluster, DARK.accent) == [0, 200, 300, 500, 550, 700, 750, 800]
+    assert [filled(line, DARK.critical) for line in (cluster, old, new)] == [[200, 300], [200, 350], []]
+    assert filled(old, DARK.mark) == [350, 400, 450, 700, 750, 800]
+    assert filled(new, DARK.warning)[:4] == [200, 206, 212, 218]
+    assert filled(row(drawn[2][0], LINE_Y - 1), DARK.warning, HATCH_PX) == [200, 300]
+    assert filled(column(drawn[0][0], 210), DARK.critical) == [LINE_Y - 2, LINE_Y + 1]
+    for (picture, _texts), unknown in zip(drawn, (500, 400, 500), strict=True):
+        assert marked(row(picture, LINE_Y + 3), HATCH_PX) == pytest.approx(
+            [unknown, unknown + 50, 700, 750, 800, WIDTH], abs=HATCH_PX
+        )
+        assert marked(row(picture, LINE_Y + 5)) == [800, WIDTH]
+        assert filled(column(picture, 990), DARK.surface) == [0, STYLE.measures.lane]
+    assert [lanes.start_ns(node, 360 * NS) for node in (None, NAMES[0], "other")] == [300 * NS, 350 * NS, None]
+    assert blind_since_ns(state) is None
+    lanes = lanes_in(replace(state, off_spans=(Gap("", "topic_off", 20 * NS, 190 * NS, Topic.STATUS),)))
+    assert filled(row(paint(lanes, None)[0], LINE_Y), DARK.surface) == [20, 190]
+    assert words(lanes, lanes.lanes[0]) == ["leader, term 1", "Status is turned off", "unreachable"]
+
+
+def test_faults_of_the_open_incident_are_highlighted_and_named_once(qapp: QApplication) -> None:
+    first, other, last = (
+        Fault(cause=cause, node=NAMES[0], since_ns=since_s * NS, until_ns=until_ns)
+        for cause, since_s, until_ns in (("first", 100, 300 * NS), ("other", 500, 501 * NS), ("last", 900, None))
+    )
+    roles = spans((0, Role.FOLLOWER), (200, None), (300, Role.FOLLOWER), (500, None), (501, Role.FOLLOWER))
+    lanes = lanes_in(
+        ClusterState(role_spans=dict.fromkeys(NAMES, roles)),
+        Incident(subject="a", opened_ns=1, faults=(first, last)),
+        Incident(subject="a", opened_ns=2, faults=(other,)),
+    )
+    assert [words(lanes, lane) for lane in lanes.lanes] == [["first", "other", "last"], ["unreachable"] * 2]
+    picture, _texts = paint(lanes, lanes.lanes[0])
+    assert filled(row(picture, LINE_Y + 3), DARK.warning_band) == [100, 300, 900, WIDTH]
+    assert marked(column(picture, 180)) == [1, STYLE.measures.lane]
+    assert filled(row(picture, LINE_Y), DARK.critical) == [200, 300, 500, 503]
+
+
+def test_long_name_ends_before_its_lane(qapp: QApplication) -> None:
+    lane = Lane("i" * 99, MemberHealth("", Role.LEADER), ())
+    picture, (name,) = painted(
+        lambda painter: Lanes().paint_name(painter, STYLE, lane, 9, has_role=True, is_past=False)
+    )
+    assert filled(row(picture, 9), DARK.accent)[-1] < name.left < name.right < STYLE.measures.gutter
+
+
+def test_most_important_part_gets_a_shared_pixel() -> None:
+    parts = [Part(kind, at, at + 1, "") for at, kind in enumerate("213")]
+    assert boxes(parts, SCALE, lambda part: (int(part.kind),)) == [(0, 1, parts[1])]
+
+
+def test_event_behind_a_lane_is_the_first_of_the_most_severe_of_its_node(live: FakeCluster) -> None:
+    live.wait(1)
+    live.frame("node1", "snapshot", {"index": 950, "size_bytes": 1})
+    for node in ("node2", "node3"):
+        live.frame(node, "error", {"error": f"disk of {node} full"})
+    log = live.monitor.log
+    found = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
+    assert [number and log[number].node for number in found] == ["node2", "node1", "node3", None]

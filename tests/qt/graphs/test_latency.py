@@ -21,8 +21,10 @@ def entries(menu: QComboBox) -> list[str]:
 
 
 def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: FakeCluster) -> None:
-    run(live, 5)
     show(panel.view, live.monitor)
+    assert drawn(panel).labels.rpc_menu.isHidden()
+    run(live, 5)
+    panel.redraw()
     assert entries(drawn(panel).labels.rpc_menu) == ["append_entries"]
     assert entries(panel.labels.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
     panel.setFocus()
@@ -51,7 +53,9 @@ def test_menus_stay_above_the_plot_with_a_large_font(
     assert panel.labels.title_of(graph(panel)).geometry().bottom() < panel.drawn[0].area.top()
     assert second.height() >= panel.labels.statistic_menu.fontMetrics().height()
     user.click(panel.labels.statistic_menu)
-    user.press(panel.labels.statistic_menu.view(), "Down, Return")
+    choices = panel.labels.statistic_menu.view()
+    assert choices.minimumWidth() > choices.sizeHintForColumn(0)
+    user.press(choices, "Down, Return")
     assert drawn(panel).selection.statistic == "p50 and p99"
 
 
@@ -79,6 +83,7 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
     for rpc, current in ("all RPCs", {"node2": 7}), ("append_entries", {"avg": 2.5, "min": 1, "max": 10}):
         panel.choose_latency(rpc, "p99")
         assert graph(panel).current == current
+        assert panel.labels.rpc_menu.currentText() == rpc
 
 
 def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:

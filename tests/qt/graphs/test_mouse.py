@@ -1,17 +1,20 @@
 """What the mouse does in the gutter, on the plots and on the time axis, and the room that they have."""
 
+import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
-from PySide6.QtGui import QMouseEvent, QWheelEvent
-from PySide6.QtTest import QTest
+from PySide6.QtGui import QColor, QKeyEvent, QMouseEvent, QWheelEvent
+from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.placed_graph import NAME_GAP_PX
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.qt import user
 from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.recordings import elect, go_on
 
 
 @pytest.fixture(autouse=True)
@@ -91,3 +94,80 @@ def test_plot_has_room_beside_the_side_panel(panel: GraphsPanel) -> None:
     panel.resize(792, panel.height())  # in a window of 1 280 pixels
     assert drawn(panel).drawn[0].area.width() >= 360
     assert [row[0] for row in legend(panel)[1:]] == ["node1", "node2", "node3"]
+
+
+def test_drag_is_shaded_while_it_lasts_and_ends_at_the_edge(panel: GraphsPanel) -> None:
+    (shade,) = (item for item in stack(panel).box.allChildren() if isinstance(item, pg.LinearRegionItem))
+    window, outside = panel.windowHandle(), QPoint(5, 80)
+    QTest.mousePress(window, user.LEFT, pos=place(panel, START_S + 20))
+    user.point(panel, outside)
+    assert (shade.isVisible(), shade.brush.color(), panel.range.selected) == (True, panel.view.theme.accent, None)
+    QTest.mouseRelease(window, user.LEFT, pos=outside)
+    assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([-20, 20], abs=0.3)
+    assert (shade.isVisible(), panel.pointed_ns) == (False, None)
+
+
+def test_lines_mark_the_samples_at_the_pointer_and_at_the_click(panel: GraphsPanel) -> None:
+    def lines() -> dict[float, QColor]:
+        items = (item for item in stack(panel).box.allChildren() if item.isVisible())
+        return {item.x() - START_S: item.pen.color() for item in items if isinstance(item, pg.InfiniteLine)}
+
+    pointed: list[int | None] = []
+    panel.pointed.connect(pointed.append)
+    theme, reset = panel.view.theme, QSignalSpy(panel.reset)
+    user.click(panel, place(panel, START_S + 10.1))
+    user.point(panel, place(panel, START_S + 20.1))
+    assert (lines(), pointed[-1]) == ({10: theme.accent, 20: theme.text_tertiary}, (START_S + 20) * NS)
+    QTest.keyClick(panel, Qt.Key.Key_Right)
+    assert (list(lines().values()), pointed[-1]) == ([theme.accent], None)
+    QTest.keyClick(panel, Qt.Key.Key_Home)
+    assert (lines(), reset.count()) == ({}, 1)
+
+
+def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) -> None:
+    panel.range.select(START_S - 80, START_S + 30)  # a step is 1.1 s
+    for key, second in (Qt.Key.Key_Left, 29), (Qt.Key.Key_Left, 28), *((Qt.Key.Key_Right, at) for at in (29, 30, 30)):
+        QTest.keyClick(panel, key)
+        assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(second, abs=0.001)
+
+
+def test_escape_undoes_one_thing_at_a_time_and_is_then_left_to_the_window(panel: GraphsPanel) -> None:
+    panel.range.select(START_S, START_S + 30)
+    panel.view.navigator.select_time((START_S + 20) * NS)
+    panel.labels.rpc_menu.setFocus()
+    panel.enlarge("latency")
+    assert panel.focusWidget() is panel
+
+    def is_escape_used() -> bool:
+        event = QKeyEvent(QEvent.Type.KeyPress, Qt.Key.Key_Escape, user.NO_MODIFIER)
+        QApplication.sendEvent(panel, event)
+        return event.isAccepted()
+
+    for count in (1, 2, 3):
+        assert is_escape_used()
+        undone = [value is None for value in (panel.shown.enlarged, panel.pinned_ns, panel.range.selected)]
+        assert undone == [True] * count + [False] * (3 - count)
+    assert not is_escape_used()
+
+
+def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, live: FakeCluster) -> None:
+    live.wait(40)
+    run(live, 20)
+    panel.refresh()
+    drawn(panel).show_notes([Note(1, (START_S + 20) * NS, None, None, "", 0)])
+    assert any(marker.is_note for marker in drawn(panel).drawn[0].style.markers)
+    values = "node2: 4 ms node3: 2 ms"
+    for second, text in (20, "Bookmark"), (25, values), (70, "No data"), (95, values):
+        assert tip(panel, place(panel, START_S + second)) == text
+    assert tip(panel, QPoint(20, 5)) == ""
+
+
+def test_mark_of_an_incident_names_it_and_leads_to_its_event(panel: GraphsPanel, live: FakeCluster) -> None:
+    elect(live)
+    go_on(live, 15, leader="node2", term=5, nodes=("node2", "node3"))
+    panel.redraw()
+    mark, marker = drawn(panel).marks[-1]
+    at, activated = place(panel, marker.at_ns / NS), QSignalSpy(panel.event_activated)
+    assert " ".join(mark.incident.text().split()) in " ".join(tip(panel, at).split())
+    user.click(panel, at)
+    assert [activated.at(number) for number in range(activated.count())] == [[mark.number]]

@@ -255,15 +255,6 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
 
 
-def test_menu_of_a_graph_removes_it(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
-) -> None:
-    run(live, 20)
-    show(view, live.monitor)
-    choose(actions, graph(panel), "Remove graph")
-    assert panel.shown.keys == ["commit_rate"]
-
-
 def test_graph_of_an_open_node_has_a_menu(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
@@ -570,12 +561,6 @@ def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live:
     show(panel.view, live.monitor)
     panel.range.select(START_S, START_S + 10)
     assert listed_graphs(drawn(panel))[0].title == "More graphs  ·  Values at 22:13:30"
-
-
-@pytest.mark.parametrize("cause", ["term", "lag", "lag latency", "term latency"])
-def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
-    panel.shown.choose(panel.selection.with_latency((*cause.split(), "commit_rate")))
-    assert "latency" in [row.definition.key for row in panel.graphs]
 
 
 def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: FakeCluster) -> None:

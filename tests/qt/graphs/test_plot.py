@@ -20,15 +20,18 @@ from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Array, Samples
 from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, PlacedGraph, spread
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph, spread
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
-from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.style.theme import DARK, ui_font
+from tests.qt.graphs.sheet import column, filled, marked, row
 
 pytestmark = pytest.mark.usefixtures("qapp")
 START_S = 1_800_000_000
@@ -54,19 +57,28 @@ def plot_of(
     breaks: Sequence[int] = (),
     outages: Sequence[tuple[int, int]] = (),
     is_proved: bool = True,
+    markers: Sequence[Marker] = (),
+    off: tuple[Gap, ...] = (),
+    selected_above: float | None = None,
 ) -> Plot:
-    """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`."""
+    """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`.
+
+    With `selected_above`, the whole range is selected, and higher values are a problem.
+    """
     times_s = START_S + np.linspace(0, span_s, len(values))
     series = {SeriesKey("commit_rate", "", "value"): Samples(times_s, values, times_s[list(breaks)])}
     graph = GraphRow(next(known for known in standard_graphs() if known.key == COMMIT_RATE))
-    scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState()
+    scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState(off_spans=off)
     graph.update(VisibleData([Period(*scale[:2], state, series, ())], scale, scale.until_ns, state))
+    if selected_above is not None:
+        graph.definition = replace(graph.definition, threshold=selected_above, is_low_bad=False)
+        graph.update(graph.data._replace(focus_s=(START_S, START_S + span_s)))
     bands = []
     for x, px in outages:
         since_ns, until_ns = scale.at(x), scale.at(x + px)
         outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
-    style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
+    style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
     stack = GraphStack(None)
     stack.setBackgroundBrush(DARK.background)
     (area,) = stack.arrange(QSize(1_100, 136), 100, -TITLE_PX, 1, 0)
@@ -111,6 +123,7 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
     plot.draw(PlacedGraph(graph, plot._placed.area, plot._placed.style))
     picture = picture_of(plot)
     assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
+    assert picture.pixelColor(150, 48).lightness() < DARK.mark.lightness()
 
 
 def test_zero_is_drawn_on_a_log_scale() -> None:
@@ -159,3 +172,37 @@ def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pyte
     plot = plot_of(np.ones(99))
     shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
     assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)
+
+
+def test_grid_markers_and_shaded_times_are_at_their_pixels() -> None:
+    marker, off = (
+        Marker((START_S + 220) * NS, DARK.accent),
+        Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS),
+    )
+    plot = plot_of(np.linspace(-4, 4, 1_000), outages=[(200, 40), (500, 1)], markers=[marker], off=(off,))
+    picture = picture_of(plot)
+    pixels = row(picture, 20)[100:]
+    assert filled(pixels, DARK.accent) == [220, 221]
+    assert filled(pixels, DARK.no_leader_certain, 1) == pytest.approx([200, 240, 500, 503], abs=1)
+    assert filled(pixels, DARK.surface, 60) == pytest.approx([800, 1_000], abs=1)
+    assert marked(column(picture, 310)[:116]) == pytest.approx([8, 108], abs=1)
+    grid = filled(column(picture, 200), DARK.hairline)
+    assert [grid[0], grid[-1]] == pytest.approx([8, 108], abs=1)
+    stack = _STACKS[-1]
+    assert stack.box.geometry().getCoords() == (100, 0, 1_100, 116)
+    for axis in (plot.left, stack.axis):
+        assert axis.textPen().color() == DARK.text_tertiary
+
+
+@pytest.mark.parametrize(("threshold", "has_dot"), [(6.99, True), (7.01, False)])
+def test_selected_peak_has_a_dot_only_if_it_is_high(threshold: float, has_dot: bool) -> None:
+    plot = plot_of(np.array([5.0, 5, 7, 5, 5]), 4, selected_above=threshold)
+    assert (column(picture_of(plot), 600).count(DARK.warning) >= 4) is has_dot
+
+
+def test_empty_plot_says_so_near_its_top() -> None:
+    plot = plot_of(np.empty(0))
+    (label,) = (item for item in plot.box.allChildren() if isinstance(item, pg.TextItem))
+    assert (label.textItem.toPlainText(), label.textItem.defaultTextColor()) == ("No data", DARK.text_secondary)
+    assert label.textItem.font().family() == ui_font().family()
+    assert [label.scenePos().x(), label.scenePos().y()] == pytest.approx([100, 33], abs=1)

@@ -21,7 +21,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
+from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu, VisibleRange, range_after_key
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
@@ -137,7 +137,11 @@ def test_range_button_shows_and_changes_the_range(
     menu.show_range(view.times, view.present_ns)
     assert button.text() == "1\xa0min"
     user.choose_in(menu, "1\xa0h")
-    assert button.text() == "1\xa0h"
+    assert (button.text(), button.accessibleName()) == ("1\xa0h", "Time range: 1\xa0h")
+    button.show()
+    user.click(button)
+    assert [action.text() for action in menu.actions() if action.isChecked()] == ["1\xa0h"]
+    user.press(menu, "Esc")
     assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings, Tasks()).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
@@ -154,12 +158,16 @@ def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: FakeClu
     actions.ask_range()
     dialog = drawn(panel).findChild(RangeDialog)
     assert isinstance(dialog, RangeDialog)
-    dialog.start.setText("22:13:40")
-    dialog.end.setText("22:13:30")
-    dialog.accept()
-    assert "after the start" in dialog.problem.text()
-    dialog.end.setText("2023-11-14 22:13:50")
-    dialog.accept()
+    user.fill(dialog.start, "22:13:40")
+    for text, problem in ("soon", "soon"), ("22:13:30", "after the start"):
+        user.fill(dialog.end, text)
+        QTest.keyClick(dialog.end, Qt.Key.Key_Return)
+        assert dialog.problem.isVisible()
+        assert problem in dialog.problem.text()
+    accepted = QSignalSpy(dialog.accepted)
+    user.fill(dialog.end, "2023-11-14 22:13:50")
+    QTest.keyClick(dialog.end, Qt.Key.Key_Return)
+    assert accepted.count() == 1
     assert panel.range.selected == (START_S + 20, START_S + 30)
 
 
@@ -286,3 +294,33 @@ def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: Fa
             for timer in panel.view.findChildren(QTimer, options=Qt.FindChildOption.FindDirectChildrenOnly):
                 timer.start(0)
         assert "17:10" in times_on_axis(panel)
+
+
+def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) -> None:
+    shown = VisibleRange(settings)
+    changes = QSignalSpy(shown.changed)
+
+    def seen(first_s: int = 5_900) -> tuple[float, float, bool, bool]:
+        return *shown.visible(6_000 * NS, first_s, 120), shown.is_whole, shown.has_chosen_length
+
+    assert [seen(first_s)[0] for first_s in (7_000, 5_900, 0)] == [5_940, 5_880, 5_400]
+    shown.follow(300)
+    assert seen() == (5_700, 6_000, False, True)
+    shown.recorded = 1_000, 1_200
+    assert seen() == (1_000, 1_200, True, False)
+    shown.select(10, 10)
+    assert seen() == (9.5, 10.5, False, False)
+    shown.recorded = 1_000, 3_000
+    shown.begin(is_file=True)
+    assert seen() == (1_000, 3_000, True, False)
+    shown.follow(300)
+    assert seen() == (2_700, 3_000, False, True)
+    shown.recorded = None
+    shown.show_everything()
+    assert seen() == (5_896, 6_000, True, False), "with a margin of four pixels"
+    assert (changes.count(), VisibleRange(settings).length_s) == (5, 300)
+
+
+def test_keys_move_by_a_tenth_and_zoom_around_the_middle() -> None:
+    keys = Qt.Key.Key_Left, Qt.Key.Key_Right, Qt.Key.Key_Plus, Qt.Key.Key_Minus, Qt.Key.Key_A
+    assert [range_after_key(key, (100, 220)) for key in keys] == [(88, 208), (112, 232), (115, 205), (80, 240), None]

@@ -1,14 +1,19 @@
 """Node cards: each keeps its place, and stale values are marked."""
 
 import pytest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QLabel
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.qt.status.node_cards import NodeCards
+from helios_desktop.qt.status.node_cards import NodeCard, NodeCards
+from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.card_text import CardValue
+from helios_desktop.qt.widgets.labels import Symbol
+from helios_desktop.qt.wording.card_text import Card, CardValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
+from tests.qt.rings import Ring
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
 from tests.support.fakes import FakeCluster, show
@@ -125,3 +130,50 @@ async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
         await made.run(1)
         state = made.fake.monitor.state
         assert state.health.members[node].is_lost or (state.nodes[node].uptime_ns or 0) <= 13 * 10**9
+
+
+def texts_on(card: NodeCard) -> list[str]:
+    """Return the visible texts, and fail if one of them is cut."""
+    for _level in range(3):  # of nested layouts
+        QApplication.sendPostedEvents()
+    labels = [label for label in card.findChildren(QLabel) if label.isVisible() and label.text()]
+    assert [
+        label.text() for label in labels if label.fontMetrics().horizontalAdvance(label.text()) > label.width()
+    ] == []
+    return [label.text() for label in labels]
+
+
+def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
+    nodes: NodeCards, view: ViewContext, live: FakeCluster
+) -> None:
+    show(view, Ring(names=tuple(letter * 60 for letter in "abc")).fake.monitor)
+    counts = []
+    for width in (*range(1_600, 850, -50), 300):
+        nodes.resize(width, 300)
+        counts.append(len(texts_on(nodes.cards["b" * 60])))
+    assert counts == sorted(counts, reverse=True)
+    assert (counts[0], counts[-1]) == (2 + 2 * 6, 2)
+    show(view, live.monitor)
+    assert [card.card.node for card in nodes.findChildren(NodeCard) if card.isVisible()] == ["node1", "node2", "node3"]
+    (symbol,) = nodes.cards["node1"].findChildren(Symbol)
+    star = symbol.pixmap().toImage()
+    assert star.pixelColor(star.rect().center()).name() == member_colours(nodes.cards)["node1"].dark
+
+
+@pytest.mark.parametrize(
+    ("labels", "room", "expected"),
+    [
+        (set(), 900, ["3 s ago", "slow  ·  its disk needs far more time for each write than it usually does"]),
+        ({"Term"}, 900, ["slow  ·  its disk needs far more time for each write than it usually does", "Term", "4"]),
+        (None, 250, ["slow"]),
+    ],
+)
+def test_cause_is_shown_once_and_as_fully_as_it_fits(
+    qtbot: QtBot, view: ViewContext, labels: set[str] | None, room: int, expected: list[str]
+) -> None:
+    card, cause = NodeCard(view), ("slow", "its disk needs far more time for each write than it usually does")
+    qtbot.addWidget(card)
+    card.resize(room + 2 * PAD, 80)
+    card.show()
+    card.show_card(Card("a", "dot", "Follower", "3 s ago", (CardValue("Term", "4"),), cause), DARK.text, labels, room)
+    assert texts_on(card) == ["a", "Follower", *expected]

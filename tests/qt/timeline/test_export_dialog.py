@@ -21,7 +21,7 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import TimeStyle, count_text
+from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.model.messages import PeerChange, ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
@@ -31,7 +31,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.filter_text import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.core.timeline.streams import played
@@ -96,31 +96,36 @@ async def settled() -> None:
         await asyncio.wait(others)
 
 
-async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor)
-    assert dialog.scopes[0].isChecked()
-    await until(lambda: [label.text() for label in dialog.counts] == ["2 rows", "5 rows"])
-    await settled()
-
-
 async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
     head, first, _second = preview_of(dialog).splitlines()
     assert head.split() == ["time", "node", "summary"]
-    assert first.endswith("p0 was added to the cluster.")
+    assert first[head.index("summary") :] == "p0 was added to the cluster."
+    assert (dialog.preview.isReadOnly(), dialog.preview.tabChangesFocus()) == (True, True)
+    assert dialog.preview.lineWrapMode() is dialog.preview.LineWrapMode.NoWrap
     await settled()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 12 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
+    assert dialog.is_utc.isChecked()
+    user.click(dialog.is_utc)
+    assert (dialog.zone, dialog.copy.isEnabled()) == (None, False)
+    user.click(dialog.is_utc)
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
     user.click(dialog.formats.buttons[Format.EVENTS])
     await until(lambda: preview_of(dialog).startswith('{"type":"start"'))
+    assert dialog.preview_note.text() == "first 5 of 5 rows"
+    assert dialog.size_note.text() == f"5 rows, about {size_text(len(preview_of(dialog)) + 1)}"
     user.click(dialog.formats.buttons[Format.LOG])
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
     user.click(dialog.formats.buttons[Format.FRAMES])
     await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
-    assert not dialog.is_utc.isEnabled()
+    assert (dialog.is_utc.isEnabled(), dialog.is_utc.toolTip()) == (False, "This format always uses UTC")
+    assert (dialog.preview_note.text(), dialog.size_note.text()) == ("", "")
+    assert Format.FRAMES.description[1:] in dialog.format_note.text()
+    user.fill(dialog.path, "a.csv")
+    await until(lambda: preview_of(dialog).startswith("time "))
     await settled()
 
 
@@ -270,8 +275,48 @@ async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: M
 async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
-    assert not dialog.save_button.isEnabled()
     await settled()
+    assert (dialog.save_button.isEnabled(), dialog.copy.isEnabled(), dialog.size_note.text()) == (False, False, "")
+    user.click(dialog.scopes[-1])
+    assert dialog.save_button.isEnabled()
+    await settled()
+
+
+async def test_too_many_rows_are_not_copied(qtbot: QtBot, monitor: Monitor) -> None:
+    monitor.log.extend([event(number) for number in range(4, MAX_COPIED + 4)])
+    dialog = dialog_of(qtbot, monitor)
+    await settled()
+    user.click(dialog.copy)
+    await settled()
+    assert dialog.message.text().startswith("Too many rows for the clipboard")
+
+
+@posix_files
+async def test_recording_that_has_gone_is_reported(qtbot: QtBot, replay: Replay) -> None:
+    dialog = dialog_of(qtbot, replay, Query())
+    await settled()
+    replay.recording_path.unlink()
+    user.click(dialog.copy)
+    user.click(dialog.scopes[-1])
+    await settled()
+    assert replay.recording_path.name in dialog.message.text()
+    assert (preview_of(dialog), dialog.preview_note.text()) == (dialog.message.text(), "")
+
+
+@pytest.mark.parametrize(
+    ("query", "text"),
+    [
+        (Query(filter=EventFilter(since_ns=AT_NS)), "The timeline, since 22:13:20"),
+        (
+            Query(ALL_KINDS - {RowKind.STEPS}, EventFilter(text="x" * 31, until_ns=AT_NS)),
+            f"The timeline and periodic messages with “{'x' * 30}…”, until 22:13:20",
+        ),
+    ],
+)
+async def test_scope_names_a_range_with_one_end(qtbot: QtBot, monitor: Monitor, query: Query, text: str) -> None:
+    dialog = dialog_of(qtbot, monitor, query)
+    await settled()
+    assert dialog.scopes[0].text() == text
 
 
 async def test_closing_the_dialog_cancels_its_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:

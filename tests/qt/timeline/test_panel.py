@@ -1,10 +1,8 @@
 """The timeline in the window: chips, filter, folding, scrolling, and opening rows."""
 
-import asyncio
 import json
 import time
 from collections.abc import Iterable
-from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
@@ -253,19 +251,6 @@ async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(drive
     assert (len(driver.texts), driver.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
 
 
-async def test_timeline_scrolls_to_a_time_that_is_not_loaded(driver: WindowDriver) -> None:
-    await driver.errors(faults(range(20)))
-    at_ns = driver.fake.now_ns
-    await driver.errors(faults(range(20, 3 * STEP)))
-    driver.panel.scroll_to(at_ns)
-    await driver.settle()
-    area = driver.rows.visualRect(
-        driver.panel.model.index(next(n for n, text in enumerate(driver.texts) if "t 19." in text))
-    )
-    assert driver.rows.viewport().rect().contains(area.center())
-    assert driver.rows.newer.isVisible()
-
-
 async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["old"])
     old_s, chip = driver.fake.now_s, driver.header.chips.buttons[RowKind.ERRORS]
@@ -332,6 +317,7 @@ async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> Non
         user.fill(driver.header.search, text)
         # mypy cannot infer the type of a lambda with a default.
         await until(lambda reason=reason: reason in driver.header.message.accessibleName())  # type: ignore[misc]
+    assert (driver.texts, driver.panel.page.rows, driver.panel.is_loading) == ([], (), False)
     driver.header.choose(EventFilter(text="absent"))
     await driver.settle()
     assert driver.rows.accessibleDescription() == "No rows match."
@@ -353,16 +339,6 @@ async def test_export_key_works_in_the_filter(driver: WindowDriver) -> None:
     user.press(driver.window, "Ctrl+E")
     await until(lambda: bool(driver.window.findChildren(ExportDialog)))
     driver.window.findChildren(ExportDialog)[0].close()
-
-
-async def test_unreadable_journal_leaves_the_rows_in_memory(past: WindowDriver, tmp_path: Path) -> None:
-    path = past.fake.monitor.recording_path
-    assert path is not None
-    await asyncio.to_thread(path.rename, tmp_path / "moved")
-    past.panel.reload()
-    await until(lambda: past.header.message.accessibleName().startswith("Cannot read older events: "))
-    await past.errors(["disk full"])
-    assert "disk full" in past.texts[0]
 
 
 async def test_time_under_the_pointer_is_marked_in_the_graphs(driver: WindowDriver) -> None:

@@ -1,7 +1,7 @@
 """Subscriptions: the switches apply at once, and what is turned off disturbs nothing else."""
 
 import pytest
-from PySide6.QtCore import Qt
+from PySide6.QtCore import Qt, QTimer
 from PySide6.QtTest import QTest
 from pytestqt.qtbot import QtBot
 
@@ -12,6 +12,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.feeds import RelayedFeed
+from helios_desktop.qt.commands.actions import ActionContext
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header
@@ -19,9 +20,9 @@ from helios_desktop.qt.window.subscriptions import traffic_text
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.simulated import SimulatedFake
-from tests.qt.user import click
+from tests.qt.user import click, press
 from tests.support.captured_cluster import RealCluster
-from tests.support.fakes import FakeCluster, view_of
+from tests.support.fakes import FakeCluster, show, view_of
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
@@ -63,16 +64,66 @@ def test_first_switch_has_a_focus_ring_only_for_the_keyboard(
     header.subscriptions.popover.close()
 
 
+def test_popover_is_below_its_button_and_follows_the_cluster_while_it_is_open(qtbot: QtBot, live: FakeCluster) -> None:
+    view = view_of(live)
+    header = header_of(qtbot, view)
+    button, popover = header.subscriptions, header.subscriptions.popover
+    (timer,) = popover.findChildren(QTimer, options=Qt.FindChildOption.FindDirectChildrenOnly)
+    timer.setInterval(1)
+    click(button)
+    corner = button.mapToGlobal(button.rect().bottomRight())
+    assert popover.geometry().right() == pytest.approx(corner.x(), abs=4)
+    assert popover.y() > corner.y()
+    assert popover.testAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
+    press(popover, "Return")
+    assert live.monitor.topics == ALL_TOPICS - {Topic.STATUS}
+    for index in (900, 950, 990):
+        live.frame("node2", "snapshot", {"index": index, "size_bytes": 1})
+        live.wait(3)
+    qtbot.waitUntil(lambda: popover.switches[Topic.SNAPSHOT].traffic == "last 3\xa0s ago")
+    show(view, None)
+    qtbot.waitUntil(popover.isHidden)
+    assert not timer.isActive()
+
+
+def refusals(header: Header) -> list[str]:
+    """Return why the command for the popover, and that for the first switch, are not available."""
+    return [action.needs(ActionContext(is_connected=True)) for action in header.subscriptions.create_actions()[:2]]
+
+
+def test_command_toggles_a_topic_and_a_narrow_button_counts_only_if_one_is_off(qtbot: QtBot, live: FakeCluster) -> None:
+    header = header_of(qtbot, view_of(live))
+    header.setFixedWidth(900)
+    status = header.subscriptions.create_actions()[1]
+    assert refusals(header) == ["", ""]
+    assert status.is_on is not None
+    for is_on, text in ((False, "6 of 7"), (True, "")):
+        status.run()
+        assert (Topic.STATUS in live.monitor.topics, status.is_on(), header.subscriptions.text()) == (
+            is_on,
+            is_on,
+            text,
+        )
+
+
 def test_etcd_has_no_subscriptions(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.phase("10.0.0.1:2379", Phase.CONNECTING, source="etcd")
-    assert header_of(qtbot, view_of(fake)).subscriptions.isHidden()
+    fake.phase("10.0.0.2:2379", Phase.CONNECTING)  # not recognised yet
+    header = header_of(qtbot, view_of(fake))
+    assert header.subscriptions.isHidden()
+    assert refusals(header) == ["Only Helios gateways have subscriptions."] * 2
 
 
 def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot, live: FakeCluster) -> None:
+    live.monitor.subscribe(frozenset())
     live.monitor.feed = RelayedFeed(live.monitor)
     header = header_of(qtbot, view_of(live))
     click(header.subscriptions)
-    assert not any(switch.isEnabled() for switch in header.subscriptions.popover.switches.values())
+    popover = header.subscriptions.popover
+    press(popover, "Return")
+    assert all(switch.isChecked() and not switch.isEnabled() for switch in popover.switches.values())
+    assert (popover.all.isVisible(), popover.none.isVisible()) == (False, False)
+    assert refusals(header) == ["", popover.note.text()]
 
 
 def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:

@@ -3,9 +3,11 @@
 import jwt
 import pytest
 
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.net.failures import Failure
 
 NOW_NS = 1_800_000_000 * NS
 
@@ -83,3 +85,24 @@ def test_given_token_is_never_renewed_without_login() -> None:
     both = make_tokens(make_jwt(exp_s))
     assert not both.needs_login(NOW_NS)
     assert both.needs_login(exp_s * NS - 60 * NS)
+
+
+def test_refusal_says_what_is_wrong_with_the_token() -> None:
+    fetched, given = make_tokens(), make_tokens(make_jwt(NOW_NS // NS + 100))
+    fetched.apply_login(LoginAnswer("x", expires_in=100), NOW_NS)
+    for tokens, age_s, diagnosis in (
+        (make_tokens(has_login=False), 0, Diagnosis.LOGIN_REQUIRED),
+        (given, 99, Diagnosis.TOKEN_REFUSED),
+        (given, 101, Diagnosis.TOKEN_EXPIRED),
+        (fetched, 99, Diagnosis.NEW_TOKEN_REFUSED),
+        (fetched, 101, Diagnosis.TOKEN_EXPIRED),
+    ):
+        assert tokens.explain_refusal(Failure(Cause.BAD_CREDENTIALS), NOW_NS + age_s * NS).diagnosis is diagnosis
+
+
+def test_login_starts_renewals_that_were_given_up() -> None:
+    tokens = make_tokens("given")
+    tokens.renewal_failed(NOW_NS, permanent=True)
+    assert not tokens.should_renew(NOW_NS)
+    tokens.apply_login(LoginAnswer("x"), NOW_NS)
+    assert tokens.should_renew(NOW_NS + 60 * NS)

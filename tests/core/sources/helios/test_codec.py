@@ -24,7 +24,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_desktop.core.sources.helios.codec import decode, decode_body, split_frame
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
@@ -103,6 +103,7 @@ def test_message_in_another_form_keeps_its_sequence_number() -> None:
         "null",
         "5",
         '{"type":5}',
+        json.dumps({"type": "x" * 1_001}),
         '{"data":{}}',
         '{"type":"status"',
         "[" * 100_000,
@@ -220,3 +221,8 @@ def test_missing_snapshot_has_no_index(captures: Path) -> None:
 def test_decode_as_gives_the_type_or_the_reason() -> None:
     assert decode_as(Metric, '{"type":"gauge","value":1}') == Metric("gauge", 1)
     assert isinstance(decode_as(Metric, "<html>"), Malformed)
+
+
+@pytest.mark.parametrize("frame", ["502\nBad Gateway", '{\n"type": "pong"\n}'])
+def test_lines_that_are_not_messages_stay_together(frame: str) -> None:
+    assert list(split_frame(frame)) == [frame]

@@ -22,6 +22,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     SocketOpened,
     StartRead,
     TokenReceived,
+    Wake,
 )
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
@@ -83,6 +84,7 @@ def test_temporary_connection_errors_are_retried(cause: Cause) -> None:
     driver.lose_for_good(cause)
     assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, cause, 1)
     assert driver.last.retry_at_ns == driver.connection.deadline_ns
+    assert driver.give(Wake(), after_s=0.5) == []
     assert driver.wake() == [OpenSocket(2, "given")]
 
 
@@ -179,6 +181,7 @@ def test_disconnect_cancels_a_login() -> None:
 def test_socket_with_a_message_is_closed_immediately() -> None:
     driver = live(token="given")
     assert driver.give(Disconnect()) == [CloseSocket(1)]
+    assert driver.give(SetSubscription(ALL_TOPICS)) == []
     assert driver.connection.deadline_ns is None
     assert not driver.connection.accept_frame(1, driver.now_ns)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import (
     CancelLogin,
@@ -258,3 +258,43 @@ def test_token_renewal_without_response_is_a_failed_attempt() -> None:
     driver.wake()
     assert driver.give(LoginFailed(1, Failure(Cause.REFUSED))) == []
     assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, Cause.REFUSED, 2)
+
+
+def test_short_token_is_renewed_between_two_pings() -> None:
+    driver = connecting()
+    driver.give(TokenReceived(1, LoginAnswer("t", expires_in=20)))
+    driver.open()
+    assert driver.live_for(16)[-1] == LogIn(2, LOGIN_PATHS[0])
+    driver.give(LoginFailed(2, Failure(Cause.TIMEOUT)))
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+
+
+def test_user_can_log_in_as_soon_as_the_wait_after_too_many_logins_is_over() -> None:
+    driver = connecting()
+    driver.give(LoginFailed(1, Failure(Cause.TOO_MANY_LOGINS, retry_after_s=90)))
+    assert driver.give(Connect(), after_s=89) == []
+    assert driver.give(Connect(), after_s=10) == [LogIn(2, LOGIN_PATHS[0])]
+
+
+def test_revoked_token_is_kept_if_there_is_no_login() -> None:
+    driver = live(token="given")
+    driver.lose(Cause.REVOKED)
+    assert driver.give(Connect()) == [OpenSocket(2, "given")]
+
+
+@pytest.mark.parametrize(
+    ("given", "shown"), [(Diagnosis.NONE, Diagnosis.REPLACED), (Diagnosis.WEB_PAGE, Diagnosis.WEB_PAGE)]
+)
+def test_login_path_that_vanishes_means_another_server(given: Diagnosis, shown: Diagnosis) -> None:
+    driver = live()
+    driver.lose(Cause.LOGIN_EXPIRED)
+    for number in (2, 3):
+        driver.give(LoginFailed(number, Failure(Cause.NOT_FOUND, diagnosis=given)))
+    assert (driver.last.phase, driver.last.diagnosis, driver.last.token_expires_at_ns) == (Phase.REJECTED, shown, None)
+
+
+def test_missing_socket_after_a_login_means_a_refused_upgrade() -> None:
+    driver = connecting()
+    driver.give(TokenReceived(1, LoginAnswer("t")))
+    driver.lose_for_good(Cause.NOT_FOUND)
+    assert driver.last.diagnosis is Diagnosis.UPGRADE_REFUSED

@@ -192,6 +192,9 @@ def test_a_refused_renewal_is_shown_while_the_websocket_is_live() -> None:
     driver.give(LoginFailed(login.number, Failure(Cause.BAD_CREDENTIALS, "401 Invalid credentials")))
     assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.BAD_CREDENTIALS)
     assert driver.last.detail == "401 Invalid credentials; missing data: latency"
+    assert driver.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
+    driver.give(TokenReceived(2, LoginAnswer("fresh")))
+    assert (driver.changes[-1].cause, driver.give(Connect())) == (Cause.NONE, [])
 
 
 def test_a_new_token_ends_a_rest_refusal() -> None:
@@ -524,3 +527,9 @@ def test_response_that_is_too_large_is_named_until_one_fits() -> None:
     driver.give(ReadEnded(2, 200))
     causes = [change.cause for change in driver.changes if change.phase is Phase.LIVE]
     assert causes == [Cause.NONE, Cause.MESSAGE_TOO_BIG, Cause.NONE]
+
+
+def test_websocket_is_retried_although_a_poll_hangs() -> None:
+    driver = polling()
+    driver.until_read()
+    assert (driver.wake(), driver.now_ns) == ([OpenSocket(2, "given")], START_NS + SOCKET_RETRY_S * NS)

@@ -52,9 +52,10 @@ def test_timeout_after_the_first_frame_is_not_a_stopped_hub() -> None:
     driver = connecting(token="given")
     driver.give(SocketOpened(1))
     driver.give(FirstFrame(1), after_s=3)
+    first_ns = driver.now_ns
     while driver.connection.phase is Phase.LIVE:
         driver.wake()
-    assert driver.last.cause is Cause.SILENT
+    assert (driver.last.cause, driver.now_ns - first_ns) == (Cause.SILENT, RECEIVE_TIMEOUT_S * NS)
 
 
 def test_timeout_after_a_suspension_has_its_own_cause() -> None:

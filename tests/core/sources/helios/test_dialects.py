@@ -8,6 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
+    MAX_MEMBERS,
+    MAX_TEXT,
     CustomMetrics,
     DecodedFrame,
     Latency,
@@ -499,6 +501,7 @@ def test_uptime_and_snapshot_are_filled_from_statistics() -> None:
         ({"index": "x", "has_snapshot": True, "latest_snapshot_index": 41, "latest_snapshot_size": 9}, 41, 9),
         ({"latest_snapshot_index": 41}, 41, None),
         ({"latest_snapshot_index": 1}, 1, None),
+        ({"has_snapshot": False, "latest_snapshot_index": 41}, None, None),
         ({"latest_snapshot_index": 0}, None, None),
         ({"has_snapshot": False, "message": "No snapshots yet"}, None, None),
     ],
@@ -583,3 +586,27 @@ def test_invalid_uptime_history_is_malformed(data: object) -> None:
 
 def test_uptime_history_is_not_a_message_type() -> None:
     assert isinstance(read("uptime_history", {"node_id": "n", "events": []}).body, Unknown)
+
+
+def test_parts_over_their_limit_are_left_out_and_recorded() -> None:
+    names = [f"n{number}" for number in range(MAX_MEMBERS + 1)]
+    message = read("status", {"node_id": "n", "state": "x" * (MAX_TEXT + 1), "peers": names})
+    assert (message.body, message.unread) == (Status("n"), ("data.state", "data.peers"))
+    message = read("latency", {"aggregated": dict.fromkeys(names, S)})
+    assert (message.body, message.unread) == (Latency(dict.fromkeys(names[:-1], STATS)), ("data.aggregated",))
+
+
+def test_flat_metrics_are_named_with_their_labels_and_distributions_are_counted() -> None:
+    labelled, longest = COUNTER | {"labels": {"a": "b"}}, "x" * (MAX_TEXT - len('{a="b"}'))
+    data = {
+        longest: labelled,
+        f"{longest}x": labelled,
+        "named{c}": labelled,
+        "gauge": {"type": "gauge", "value": 1, "count": 2},
+        "histogram": {"type": "histogram", "value": 1, "count": 2},
+        "timer": {"type": "timer", "count": 3},
+    }
+    body = read("custom_metrics", data).body
+    assert isinstance(body, CustomMetrics)
+    assert list(body.metrics) == [longest + '{a="b"}', *list(data)[1:]]
+    assert [metric.value for metric in body.metrics.values()] == [7, 7, 7, 1, 2, 3]

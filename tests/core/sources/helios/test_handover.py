@@ -44,3 +44,28 @@ def test_new_socket_that_lags_repeats_nothing_and_loses_no_repetition() -> None:
     assert not handover.is_new(message("error", 3.001, error="full"), 0)
     assert handover.is_new(message("error", 3.002, error="full"), 0)
     assert handover.is_new(uptime(2, 60), 60 * NS)  # the gateway's clock was set back
+
+
+@pytest.mark.parametrize(
+    ("old", "now_s", "is_time"),
+    [
+        (message("pong", 5.5), 0, True),
+        (message("pong", None), 0, True),
+        (uptime(4, 4), 11, False),
+        (uptime(4, 4), 13, True),
+    ],
+)
+def test_old_socket_is_left_after_its_pong_or_a_long_wait(old: str, now_s: int, is_time: bool) -> None:
+    handover = Handover()
+    handover.add_new(uptime(5, 5), 0)
+    assert handover.waiting_bytes > len(uptime(5, 5))
+    assert handover.add_old(old, now_s * NS) == is_time
+
+
+def test_event_between_two_equal_messages_of_the_old_socket_is_outdated() -> None:
+    handover, first, last = Handover(), message("error", 1, error="full"), message("error", 5, error="full")
+    for text in (first, message("snapshot", 3, index=1), last):
+        handover.add_new(text, 0)
+    for text in (first, last):
+        handover.add_old(text, 0)
+    assert handover.switch(0) == []

@@ -239,23 +239,6 @@ async def test_session_can_be_called_from_its_callback() -> None:
     assert watcher.texts(Kind.FRAME) == []
 
 
-async def test_burst_of_messages_lets_other_tasks_run() -> None:
-    async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
-        assert request.transport is not None
-        request.transport.write(text_frame(b'{"type":"x"}', opcode=1, is_final=True) * 20_000)
-        await hold_dumbly(ws, request)
-
-    gateway = SmallGateway(hold)
-    async with served(gateway) as address, watched(address) as (watcher, _session):
-        longest = seen = 0
-        async with asyncio.timeout(60):
-            while len(watcher.texts(Kind.FRAME)) < 20_000:
-                longest = max(longest, len(watcher.seen) - seen)
-                seen = len(watcher.seen)
-                await asyncio.sleep(0)
-    assert longest <= 300
-
-
 async def test_calls_to_a_stopped_session_have_no_effect() -> None:
     async def pester(session: HeliosSession) -> None:
         while True:

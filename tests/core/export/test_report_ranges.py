@@ -1,0 +1,94 @@
+"""A report has what belongs to its time range, and nothing else."""
+
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.search import RecordingCounts
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.system.atomic_file import ExportCancelled
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver
+from tests.support.reports import record, report, section
+
+
+def ns(second: int) -> int:
+    return (START_S + second) * NS
+
+
+@pytest.fixture(scope="module")
+def two_runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Record the seconds 0 to 20 and 50 to 70. In each run, node2 is disconnected for a second after 2 s and 12 s."""
+    runs = []
+    for start_s in 0, 50:
+        driver = FoldDriver()
+        driver.now_ns = ns(start_s)
+        driver.live(*THREE)
+        for _half in range(2):
+            driver.beat()
+            driver.wait(2)
+            driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
+            driver.wait(1)
+            driver.live("node2")
+            for seconds in 3, 4:
+                driver.beat()
+                driver.wait(seconds)
+        runs.append(driver.observations)
+    return record(tmp_path_factory.mktemp("runs") / "unnamed.helios", *runs, about={})
+
+
+@pytest.mark.parametrize(
+    ("asked", "span", "sessions", "gaps"),
+    [
+        ((-9, 99), (0, 70), [(0, 20), (50, 70)], 1),
+        ((5, 15), (5, 15), [(5, 15)], 0),
+        ((5, 30), (5, 30), [(5, 20)], 1),
+        ((55, None), (55, 70), [(55, 70)], 0),
+        ((80, 90), (80, 90), [], 0),
+        ((80, None), (80, 80), [], 0),
+    ],
+)
+def test_range_is_limited_to_what_was_recorded(
+    two_runs: Path, asked: tuple[int, int | None], span: tuple[int, int], sessions: list[tuple[int, int]], gaps: int
+) -> None:
+    def seconds(*times_ns: int) -> tuple[int, ...]:
+        return tuple(at_ns // NS - START_S for at_ns in times_ns)
+
+    shares: list[float] = []
+    job = Job(shares.append, lambda: False)
+    with read_range(two_runs, ns(asked[0]), asked[1] and ns(asked[1]), job) as recorded:
+        assert (seconds(*recorded.span), len(recorded.summary.missing)) == (span, gaps)
+        assert [seconds(part.since_ns, part.until_ns) for part in recorded.summary.sessions] == sessions
+        before = shares[-1]
+        assert 0 < before < 0.5
+        recorded.fill([], job)
+        assert shares[-1] > before or not sessions
+
+
+def test_empty_recording_keeps_the_requested_range(tmp_path: Path) -> None:
+    with read_range(record(tmp_path / "empty.helios"), ns(5), ns(9), Job(lambda _share: None, lambda: False)) as found:
+        assert found.span == (ns(5), ns(9) + 1)
+
+
+def test_gaps_and_notes_outside_the_range_are_left_out(two_runs: Path, tmp_path: Path) -> None:
+    path = tmp_path / two_runs.name
+    path.write_bytes(two_runs.read_bytes())
+    for number, (at_s, until_ns, text) in enumerate(((1, None, "before"), (2, ns(9), "into"), (65, None, "after")), 1):
+        add_note(path, Note(number, ns(at_s), until_ns, None, text, ns(99)))
+    page = report(path, since_ns=ns(8), until_ns=ns(58))
+    assert page.one("p", class_="top").one("b").text == "unnamed"
+    assert [note.text for note in section(page, "Notes").all("bdi")] == ["into"]
+    assert [row.text for row in section(page, "Data quality").all("tbody")[0].all("tr")] == [
+        "node2 disconnected 08:00:12.0 1.0 s —",
+        "everything the cluster was not being monitored 08:00:20.0 30.0 s —",
+        "node2 disconnected 08:00:52.0 1.0 s —",
+    ]
+    assert page.one("footer").text.endswith(", 3 gaps")
+
+
+def test_counting_can_be_cancelled() -> None:
+    with pytest.raises(ExportCancelled):
+        Job(lambda _share: None, lambda: True).last_count([RecordingCounts({}, None, None)])

@@ -1,0 +1,209 @@
+"""The figures beside a graph, in its legend and in the list of graphs. The seconds from 100 to 160 are visible."""
+
+import math
+from dataclasses import replace
+from typing import Any
+
+import msgspec
+import numpy as np
+import pytest
+
+from helios_desktop.core.cluster.history.series import SeriesKey, SeriesKind
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import GraphDefinition, metric_graphs, standard_graphs
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData, visible_off_spans
+from helios_desktop.core.graphs.overview import graph_overview
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.formatting import plain_numbers, rate_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from tests.support.fold_driver import three_live
+
+GRAPHS = {graph.key: graph for graph in standard_graphs()}
+LAG, COMMITS = replace(GRAPHS["lag"], threshold=8), GRAPHS["commit_rate"]
+LOW, STEPS, RARE = replace(LAG, is_low_bad=True), replace(LAG, is_stepped=True), replace(LAG, valid_s=math.inf)
+SCALE = TimeScale(100 * NS, 160 * NS, 60)
+SPIKE, FLAT = "1 1 1 1 1 1 9 3 2 2 2 2 2", "4 " * 13
+LED_BY_NODE1 = three_live().state
+
+
+def samples(text: str) -> Samples:
+    """Return a value every 5 s from second 100. A dash is a value that is missing."""
+    words = text.split()
+    places = np.array([place for place, word in enumerate(words) if word != "-"])
+    times_s = 100.0 + 5 * places
+    return Samples(times_s, np.array([float(words[place]) for place in places]), times_s[1:][np.diff(places) > 1])
+
+
+def data(*lines: str, kind: SeriesKind = "lag", **fields: Any) -> VisibleData:
+    """Return lines for node1, node2 and so on."""
+    series = {
+        SeriesKey(kind, f"node{n}" if kind == "lag" else "jobs", "value", f"node{n}"): samples(line)
+        for n, line in enumerate(lines, 1)
+    }
+    state = fields.pop("state", ClusterState())
+    return VisibleData([Period(0, 160 * NS, state, series, ())], SCALE, 160 * NS, state)._replace(**fields)
+
+
+def off(*spans_s: tuple[int, int | None]) -> ClusterState:
+    gaps = (Gap("", "topic_off", since * NS, until and until * NS, Topic.STATUS) for since, until in spans_s)
+    return ClusterState(off_spans=tuple(gaps))
+
+
+def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | None = None) -> GraphRow:
+    graph = GraphRow(definition)
+    graph.isolated = isolated
+    graph.update(visible)
+    return graph
+
+
+@pytest.mark.parametrize(
+    ("definition", "visible", "expected"),
+    [
+        (LAG, data(SPIKE, FLAT), "4, on node2 [node2]"),
+        (LAG, data(FLAT, FLAT), "4, on all nodes [node1]"),
+        (LAG, data("7 7", FLAT), "4, on node2 [node2]"),
+        (LAG, data(SPIKE, FLAT, node="node1"), "2 [node1]"),
+        (LAG, data(SPIKE, node="node3"), "No data about node3 []"),
+        (LAG, data(), "No data []"),
+        (LAG, data(focus_s=(110, 120)), "No data in this period []"),
+        (LAG, data("- " * 8 + "60 50 40 30 20", FLAT), "20, node1 ≈ 10 s [node1 high]"),
+        (LAG, data("- " * 8 + "9 8 7 6 5", FLAT), "5, on node1 [node1]"),
+        # A value is current for three of its periods.
+        (LAG, data("4 " * 10), "4 [node1]"),
+        (LAG, data("4 " * 9, "7 7"), "4, 20 s ago [node1 old]"),
+        (LAG, data("- " * 8 + "4"), "4 [node1]"),
+        (LAG, data("- " * 7 + "4"), "4, 25 s ago [node1 old]"),
+        (RARE, data("4 " * 12), "4, 5 s ago [node1 old]"),
+        (LAG, data("4 " * 12, blind_ns=156 * NS), "4, 5 s ago [node1 old]"),
+        (LAG, data(FLAT, blind_ns=170 * NS, now_ns=200 * NS), "4 [node1]"),
+        (LAG, data(SPIKE, now_ns=131 * NS), "9 [node1 high]"),
+        (LAG, data("- - 4 4", now_ns=101 * NS), "no data []"),
+        (LAG, data(FLAT, SPIKE, state=LED_BY_NODE1), "2, on node2 [node2]"),
+        (LAG, data(FLAT, SPIKE, state=LED_BY_NODE1, now_ns=200 * NS), "4, on node1 [node1]"),
+        # The pointer.
+        (LAG, data(SPIKE, FLAT, pointed_ns=131 * NS), "9, on node1 [node1 high]"),
+        (LAG, data(SPIKE, pointed_ns=131 * NS, now_ns=110 * NS), "9 [node1 high]"),
+        (LAG, data(SPIKE, pointed_ns=190 * NS), "2 [node1]"),
+        (LAG, data("1 2", pointed_ns=112 * NS), "2 [node1]"),
+        (LAG, data("1 2", pointed_ns=113 * NS), "no data []"),
+        (RARE, data("1 2", pointed_ns=113 * NS), "no data []"),
+        # The subscription.
+        (LAG, data(state=off((120, None))), "Off [old]"),
+        (LAG, data(FLAT, state=off((120, 140))), "4 [node1]"),
+        (LAG, data(FLAT, state=off((120, None)), pointed_ns=130 * NS), "Off [old]"),
+        (LAG, data(FLAT, state=off((120, None)), pointed_ns=110 * NS), "4 [node1]"),
+        # A selected time.
+        (LAG, data(SPIKE, FLAT, focus_s=(120, 125)), "9 peak, usually 1 [node1 high]"),
+        (LAG, data(SPIKE, focus_s=(100, 130)), "9 peak, usually 2 [node1 high]"),
+        (LAG, data(SPIKE, focus_s=(100, 160)), "9 peak [node1 high]"),
+        (LAG, data(SPIKE, FLAT, focus_s=(120, 130), affected=("node2",)), "4 peak, usually 4 [node2]"),
+        (LAG, data(FLAT, focus_s=(120, 130), affected=("node2",)), "4 peak, usually 4 [node1]"),
+        (LAG, data(FLAT, focus_s=(120, 130), affected=("node2",), state=LED_BY_NODE1), "4 peak, usually 4 []"),
+        (LAG, data("5 5 2 2", focus_s=(110, 160)), "2 peak, no rise [node1]"),
+        (LOW, data(SPIKE, focus_s=(130, 300)), "2 lowest, no drop [node1]"),
+        (LOW, data("5 5 2 2", focus_s=(110, 115)), "2 lowest, usually 5 [node1]"),
+        (LOW, data("5 5 2 2", focus_s=(110, 150)), "35 s without data []"),
+        (LOW, data("5 5 2 0", focus_s=(110, 150)), "0 lowest, usually 5 [node1]"),
+        (STEPS, data(SPIKE, focus_s=(120, 130)), "9, from 1 [node1]"),
+        (STEPS, data(FLAT, focus_s=(120, 130)), "4 [node1]"),
+    ],
+)
+def test_reading(definition: GraphDefinition, visible: VisibleData, expected: str) -> None:
+    graph = drawn(definition, visible)
+    marks = graph.reading.line + " high" * graph.reading.is_high + " old" * graph.reading.is_old
+    assert plain_numbers(f"{graph.text.removeprefix('Lag').lstrip(', ')} [{marks.strip()}]") == expected
+
+
+def test_commits_have_the_highest_current_index_or_say_why_they_stopped() -> None:
+    nodes = {
+        name: msgspec.structs.replace(node, commit_index=index, is_stale=index == 9)
+        for index, (name, node) in enumerate(LED_BY_NODE1.nodes.items(), 7)
+    }
+    visible = data(FLAT, kind="commit_rate", node="node2", state=ClusterState(nodes=nodes))
+    stopped, working = visible._replace(stopped="no quorum"), GraphReading(rate_text(4), "index 8", "cluster")
+    assert drawn(COMMITS, visible).reading == drawn(COMMITS, stopped._replace(focus_s=(1, 2))).reading == working
+    assert drawn(COMMITS, stopped).reading == GraphReading(rate_text(0), "no quorum", is_critical=True)
+
+
+def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
+    graph = drawn(LAG, data(SPIKE, "7 7"))
+    first, second = ("node1", 2, 2, 9, False), ("node2", None, None, 7, False)
+    for leader, expected in (
+        ("node0", [("node0", None, None, None, True), first, second]),
+        ("node1", [first, second]),
+        ("node2", [first, (*second[:-1], True)]),
+    ):
+        assert [(row.line.name, *row[1:]) for row in graph.legend_rows(leader)] == expected
+    assert [graph.sample_of(shown.line, is_peak=True) for shown in graph.lines] == [(130, 9), (100, 7)]
+    assert [graph.sample_of(shown.line, is_peak=False) for shown in graph.lines] == [(160, 2), None]
+    graph.update(data(SPIKE, focus_s=(125, 135)))
+    assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
+    assert len(drawn(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
+
+
+def test_pointer_and_axis_follow_the_lines_that_are_shown() -> None:
+    visible = data(SPIKE, "- - - - - 4", scale=SCALE._replace(width_px=15))
+    both, isolated = drawn(LAG, visible), drawn(LAG, visible, "node2")
+    assert [(graph.sample_time(126 * NS) / NS, graph.axis.top) for graph in (both, isolated)] == [(130, 20), (125, 6)]
+    between = drawn(LAG, data(SPIKE, scale=TimeScale(126 * NS, 129 * NS, 60)))
+    assert (len(between.lines), between.sample_time(127 * NS), between.axis.top) == (1, 127 * NS, 20)
+    assert drawn(LAG, data("0.1 0.25")).axis.top == pytest.approx(0.3)
+
+
+def test_gap_is_marked_unless_something_explains_it() -> None:
+    line = "1 1 - - - - - - - - - 1 1"
+    graph = drawn(LAG, data(line))
+    assert list(graph.gaps([(100, 130), (130, 160)])) == [(105, 155)]
+    assert not list(graph.gaps([(1, 2), (110, 150)]))
+    assert not list(drawn(LAG, data(line, state=off((110, None)))).gaps([]))
+    assert not list(drawn(RARE, data(line)).gaps([]))
+
+
+def test_subscription_is_off_no_longer_than_its_run() -> None:
+    periods = [
+        Period(0, 120 * NS, off((10, 20), (90, None)), {}, ()),
+        Period(130 * NS, 200 * NS, off((140, 150), (170, None)), {}, ()),
+    ]
+    assert tuple(visible_off_spans(periods, Topic.STATUS, SCALE)) == off((90, 120), (140, 150)).off_spans
+
+
+@pytest.mark.parametrize(
+    ("definition", "visible", "expected"),
+    [
+        (LAG, data(SPIKE, FLAT), "4|on node2"),
+        (LAG, data(FLAT, FLAT), "4|on all nodes"),
+        (LAG, data(SPIKE, now_ns=131 * NS), "9|"),
+        (LAG, data(SPIKE, now_ns=300 * NS), "2|"),
+        (LAG, data("7 7", "1 2 3"), "3|50 s old"),
+        (LAG, data("4 " * 12, blind_ns=156 * NS), "4|5 s old"),
+        (LAG, data(FLAT, state=off((120, None))), "|"),
+        (LAG, data(), "|"),
+        (RARE, data("1 2"), "2|last"),
+        (None, data(SPIKE, FLAT, kind="gauge"), "4|on node2"),
+        (None, data("12345 " * 13, "12345 " * 13, kind="gauge"), "12 345|"),
+        (None, data("2e6 " * 13, kind="gauge"), "2 M|"),
+        (None, data(FLAT, kind="mean"), "4|mean"),
+        (None, data("0 " * 9 + "100 200 300 400", kind="counter"), "400|+20 /s"),
+    ],
+)
+def test_value_in_the_list_of_graphs(definition: GraphDefinition | None, visible: VisibleData, expected: str) -> None:
+    keys = visible.periods[0].series.keys()
+    row = graph_overview(definition or metric_graphs(keys, visible.state)[0], visible, keys)
+    assert (plain_numbers(f"{row.value}|{row.note}"), row.is_old) == (expected, expected.endswith("old"))
+
+
+@pytest.mark.parametrize(
+    ("visible", "expected"),
+    [
+        (data("- 1 3 1", "- 2 2"), "." * 5 + "2" * 5 + "3" * 5 + "2" * 16 + "1" * 5),
+        (data("1 2 3", now_ns=107 * NS), "11111222"),
+        (data("1 2", scale=TimeScale(122 * NS, 182 * NS, 60)), "2222"),
+    ],
+)
+def test_sparkline_has_the_highest_value_while_it_is_current(visible: VisibleData, expected: str) -> None:
+    values = graph_overview(LAG, visible, visible.periods[0].series.keys()).sparkline
+    assert "".join("." if math.isnan(value) else f"{value:g}" for value in values) == expected.ljust(60, ".")

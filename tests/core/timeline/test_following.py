@@ -1,0 +1,113 @@
+"""A timeline stays right while filters change, its file grows and its memory overflows."""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+
+import msgspec
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event import Event, MonitorSuspended
+from helios_desktop.core.model.event_budget import MAX_BYTES
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from tests.support.fold_driver import NS, START_S, three_live
+from tests.support.incidents import incident_of
+from tests.support.journals import START_NS, events_from, frame, in_memory, scenario, write_journal
+from tests.support.timelines import followed, journal_of, rows_of
+
+EVERYTHING = Query(ALL_KINDS)
+FILTERS: dict[str, Callable[[Row], bool]] = {
+    "": lambda _row: True,
+    "node:node2": lambda row: row.nodes == ("node2",) or row.type == "start",
+    "type:status": lambda row: row.type == "status",
+    "needle": lambda row: row.type in {"error", "uptime"},
+}
+
+
+def errors(*texts: str) -> list[Event]:
+    return events_from(*({"type": "error", "data": {"error": text}} for text in texts))
+
+
+def test_pages_and_counts_have_what_the_filter_selects_wherever_the_events_are(tmp_path: Path) -> None:
+    driver = three_live()
+    for node in ("node1", "node2") * 3:
+        driver.wait(4)
+        driver.beat(commit=driver.now_ns // NS)
+        driver.frame(node, "error", {"error": "full"}, mark="needle")
+        driver.frame(node, "uptime", {"current_uptime": "1h"}, mark="needle")
+    from_memory = followed(driver.observations, every=9)
+    every = rows_of(from_memory, EVERYTHING)
+    with journal_of(driver.observations, tmp_path / "a") as reader:
+        timelines = from_memory, read_timeline(reader), followed(driver.observations, reader, every=17, capacity=5)
+        for timeline, text, range_s in product(timelines, FILTERS, ((0, 99), (8, 20))):
+            since_ns, until_ns = ((START_S + at_s) * NS for at_s in range_s)
+            query = Query(ALL_KINDS, msgspec.structs.replace(parse_filter(text), since_ns=since_ns, until_ns=until_ns))
+            rows = [row for row in every if FILTERS[text](row) and since_ns <= row.at_ns < until_ns]
+            assert timeline.counts(query.filter) == Counter(row.kind for row in rows)
+            for page, expected in (
+                (timeline.oldest(query, 99, (0, 0, "")), rows),
+                (timeline.newest(query, 99, (2 * until_ns, 0, "")), rows[::-1]),
+                (timeline.oldest(query, 2, rows[1].position), rows[2:4]),
+                (timeline.newest(query, 2, rows[2].position), rows[1::-1]),
+            ):
+                assert [row.key for row in page] == [row.key for row in expected]
+
+
+def test_file_that_grows_is_followed(tmp_path: Path) -> None:
+    write_journal(tmp_path / "a", scenario(3))
+    with JournalReader(tmp_path / "a") as reader:
+        timeline = read_timeline(reader)
+        assert timeline.counts(EventFilter())[RowKind.PERIODIC] == 3
+        write_journal(
+            tmp_path / "a",
+            [msgspec.structs.replace(seen, received_ns=seen.received_ns + 60 * NS) for seen in scenario(4)],
+        )
+        timeline.update()
+        assert timeline.counts(EventFilter())[RowKind.PERIODIC] == 7
+        assert rows_of(timeline, EVERYTHING) == rows_of(read_timeline(reader), EVERYTHING)
+
+
+def test_updates_replace_events_and_a_new_log_replaces_all() -> None:
+    timeline, query = Timeline(), Query(filter=EventFilter(text="disk"))
+    for update, expected in (
+        (in_memory([]), []),
+        (in_memory(errors("disk a", "disk b", "disk c")), ["disk a", "disk b", "disk c"]),
+        (replace(in_memory(errors("disk d", "queue")), is_new_log=False), ["disk d", "disk c"]),
+        (in_memory(errors("disk e")), ["disk e"]),
+    ):
+        timeline.update(update)
+        assert [row.rest for row in rows_of(timeline, query)] == expected
+
+
+def test_events_that_do_not_fit_in_memory_are_not_counted() -> None:
+    small, large = errors("small", "large")
+    huge = frame(1, "x" * (MAX_BYTES // 2))
+    sleep = Event("monitor_suspended", huge.received_ns, "", "", "", MonitorSuspended(START_NS, huge.received_ns), huge)
+    timeline = Timeline()
+    timeline.update(in_memory([small, msgspec.structs.replace(large, observation=huge), sleep]))
+    assert timeline.counts(EventFilter()) == {RowKind.ERRORS: 1, RowKind.OTHER: 1}
+    assert [row.type for row in rows_of(timeline)] == ["start", "error"]
+
+
+def test_faults_are_selected_by_node_severity_and_any_part_of_their_time() -> None:
+    stop = incident_of("stopped", ["a", "b"], 60 * NS, 180 * NS)
+    timeline = Timeline()
+    timeline.update(in_memory([Event("incident", 180 * NS, "", "", "a", stop, tick(180 * NS))]))
+    for text, expected in {
+        "node:a": "a",
+        "-node:a": "b",
+        "severity:warning type:fault stopped": "ab",
+        "severity:critical": "",
+        "-type:fault": "",
+        "since:1970-01-01T00:02": "ab",
+        "since:1970-01-01T00:04": "",
+        "until:1970-01-01T00:01": "",
+    }.items():
+        rows = rows_of(timeline, Query(frozenset({RowKind.FAULTS}), parse_filter(text)))
+        assert "".join(row.nodes[0] for row in rows) == expected, text

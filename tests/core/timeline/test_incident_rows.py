@@ -1,0 +1,222 @@
+"""The rows of made-up incidents, and of the events around them."""
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.incidents.rows import incident_row
+from helios_desktop.core.cluster.state import BlindSpan, ClusterState
+from helios_desktop.core.journal.manifest import MissingSpan
+from helios_desktop.core.journal.writer import NOT_FETCHED
+from helios_desktop.core.model.event import (
+    ConnectionEvent,
+    Event,
+    Fact,
+    Gap,
+    MonitorSuspended,
+    NodeCrashed,
+    NodeReach,
+    NodeRestarted,
+)
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage, Span, Votes
+from helios_desktop.core.model.observation import Cause, Phase, tick
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.context import Context
+from helios_desktop.core.timeline.faults import rows_of_incident
+from helios_desktop.core.timeline.row import Row, RowKind
+
+OUTAGE = Outage((100 * NS, 100 * NS), 120 * NS, 120 * NS)
+ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, is_proved=False)
+PAUSE, MINORITY = replace(OUTAGE, lasted_ns=100 * NS), Votes(1, 3, 2)
+
+
+def fault(node: str = "a", since_s: int = 100, until_s: int | None = 120, cause: str = "stopped", **more: Any) -> Fault:
+    return Fault(cause=cause, node=node, since_ns=since_s * NS, until_ns=until_s and until_s * NS, **more)
+
+
+def incident(*faults: Fault, outage: Outage | None = None, **more: Any) -> Incident:
+    spans = tuple(
+        Span(
+            cause=own.cause,
+            node=own.node,
+            is_lost=True,
+            is_open=False,
+            since_ns=own.since_ns,
+            until_ns=own.until_ns or own.since_ns,
+            found_ns=0,
+            last_ns=0,
+        )
+        for own in faults
+    )
+    return Incident(
+        subject=faults[0].node, opened_ns=0, faults=faults, spans=spans, outages=(outage,) if outage else (), **more
+    )
+
+
+def rows(shown: Incident, *, is_open: bool = True) -> list[Row]:
+    return list(rows_of_incident(incident_row(shown, 130 * NS, is_open=is_open)))
+
+
+@pytest.mark.parametrize(
+    ("shown", "expected"),
+    [
+        (incident(fault(), wrote=True), "faults|20 s|Writes continued."),
+        (incident(fault(cause="slow_writes"), slow_s=20), "faults|20 s|"),
+        (incident(fault(cause="slow_writes"), outage=OUTAGE), "faults|20 s|"),
+        (incident(fault(is_past=True, severity=Severity.NOTICE)), "other|up to 20 s|"),
+        (incident(fault(is_end_seen=False)), "faults|> 20 s|"),
+        (incident(fault(until_s=100)), "faults||"),
+        (incident(fault(until_s=None)), "faults|> 30 s|Its end was not recorded."),
+        (incident(fault(until_s=None, cause="data_lost")), "faults||"),
+        (incident(fault(cause="from_a_later_version")), "faults|20 s|"),
+        (incident(fault(cause="membership_change", severity=Severity.CRITICAL)), "faults||"),
+        (incident(fault(cause="membership_change", severity=Severity.NOTICE)), "steps||"),
+        (incident(fault(cause="no_leader"), outage=OUTAGE), "steps||"),
+        (incident(fault(cause="no_leader"), outage=PAUSE), "faults||"),
+        (incident(fault("", 10, 20, "no_leader"), outage=OUTAGE), "faults||"),
+        (incident(fault(cause="no_leader")), "faults||"),
+    ],
+)
+def test_kind_duration_and_effect_of_a_recorded_fault(shown: Incident, expected: str) -> None:
+    row = rows(shown, is_open=False)[0]
+    assert plain_numbers(f"{row.kind}|{row.duration}|{row.rest}") == expected
+
+
+def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
+    recovered = fault(ending=Ending.RECOVERED)
+    shown = incident(recovered, fault("b", ending=Ending.REMOVED), fault("a", 125, 129, was_leader=True))
+    assert [(row.subject, row.duration_ns, row.back_ns) for row in rows(shown)] == [
+        ("a was stopped.", 20 * NS, 120 * NS),
+        ("b was stopped, until it was removed.", 20 * NS, None),
+        ("a, the leader, was stopped.", 4 * NS, None),
+    ]
+    assert len({row.key for row in rows(shown)}) == 3
+    assert rows(replace(incident(fault(until_s=110), fault("b")), faults=(recovered,)))[0].back_ns is None
+
+
+@pytest.mark.parametrize(
+    ("shown", "kind", "text"),
+    [
+        (
+            incident(fault(), fault("b", 110), outage=OUTAGE, votes=MINORITY),
+            "outage",
+            "Writes were stopped. a and b were stopped, so there was no quorum.",
+        ),
+        (
+            incident(fault("b", 10, 20), fault("a", 90, 99), fault("c", 125, 129), outage=OUTAGE, votes=MINORITY),
+            "outage",
+            "Writes were stopped. a was stopped.",
+        ),
+        (incident(fault(since_s=110), outage=OUTAGE, is_logged=True), "outage", "Writes were stopped."),
+        (
+            incident(fault(cause="membership_change", severity=Severity.NOTICE), outage=OUTAGE),
+            "outage",
+            "Writes were stopped.",
+        ),
+        (incident(fault(until_s=None), outage=ONGOING), "outage", "Writes are stopped. a is stopped."),
+        (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was stopped."),
+        (
+            incident(fault(), outage=replace(OUTAGE, is_leaderless=True), is_logged=True),
+            "outage",
+            "There was no leader. a was stopped.",
+        ),
+    ],
+)
+def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, kind: str, text: str) -> None:
+    row = rows(shown)[-1]
+    assert (row.type, row.text, row.is_lasting) == (kind, text, " are " in text)
+
+
+def test_unproved_outage_counts_if_it_took_time_and_a_majority_was_lost() -> None:
+    cases = (UNPROVED, MINORITY), (UNPROVED, Votes(2, 3, 2)), (replace(PAUSE, is_proved=False), MINORITY)
+    found = [rows(incident(fault(), outage=outage, votes=votes))[-1].severity for outage, votes in cases]
+    assert found == [Severity.CRITICAL, Severity.WARNING, Severity.NOTICE]
+
+
+def event(name: str, at_s: int, node: str, body: Fact) -> Event:
+    return Event(name, at_s * NS, "", node, node, body, tick(at_s * NS))
+
+
+def context_of(*events: Event) -> Context:
+    context = Context(is_recorded=True)
+    for number, added in enumerate(events, 1):
+        context.add(number, added)
+    return context
+
+
+def listed(context: Context, live: ClusterState | None = None) -> list[str]:
+    """Return the rows other than minor events, at second 900."""
+    return [
+        " ".join((f"{row.at_ns // NS}-{row.until_ns // NS}", row.type, *row.nodes))
+        for row in sorted(context.rows(live, 900 * NS), key=lambda row: row.position)
+        if row.kind is not RowKind.STEPS
+    ]
+
+
+def test_event_is_minor_while_another_row_explains_it() -> None:
+    context = context_of(
+        event("incident", 120, "a", incident(fault(), is_closed=True)),
+        *(event("status_timeout", at_s, "a", NodeReach("a", "")) for at_s in (50, 95, 140, 310)),
+        *(event("node_restarted", at_s, "a", NodeRestarted("a", 9, 1)) for at_s in (145, 205, 250)),
+        event("node_crashed", 200, "a", NodeCrashed("a", 0, 1)),
+        event("monitor_suspended", 320, "", MonitorSuspended(300 * NS, 320 * NS)),
+        event("gap", 400, "a", Gap("a", "lost", 399 * NS, 400 * NS)),
+    )
+    context.add(-1, event("incident", 20, "b", incident(fault("b", 10, 20), is_closed=True)))
+    context.add(-1, event("incident", 101, "a", incident(fault(until_s=None))))
+    before, after = (
+        ["10-20 fault b", "50-50 status_timeout a"],
+        ["200-200 node_crashed a", "250-250 node_restarted a", "300-320 monitor_suspended", "400-400 gap a"],
+    )
+    assert listed(context) == [*before, "100-120 fault a", "140-140 status_timeout a", *after]
+    context.keep(lambda number: number > 1)
+    assert listed(context) == [
+        *before,
+        "95-95 status_timeout a",
+        "140-140 status_timeout a",
+        "145-145 node_restarted a",
+        *after,
+    ]
+    context.keep(lambda _number: False)
+    assert listed(context) == ["10-20 fault b"]
+
+
+def test_connections_lost_together_share_a_row_until_all_are_back_or_the_run_ends() -> None:
+    def lost(at_s: int, node: str) -> Event:
+        return event("connection_lost", at_s, node, ConnectionEvent(Phase.BACKOFF, Cause.REFUSED, "", 1, None))
+
+    def back(at_s: int, node: str) -> Event:
+        return event("gap", at_s, node, Gap(node, "disconnected", 0, at_s * NS))
+
+    context = context_of(
+        lost(10, "a"), lost(11, "b"), lost(15, "a"), back(20, "a"), back(30, "b"), lost(40, "a"), lost(70, "a")
+    )
+    context.set_runs([ClusterState(now_ns=60 * NS), ClusterState(now_ns=50 * NS)], [])
+    assert listed(context, ClusterState()) == [
+        "10-30 connection_lost a b",
+        "40-50 connection_lost a",
+        "70-900 connection_lost a",
+    ]
+
+
+@pytest.mark.parametrize("running", [0, 1])
+def test_time_without_data_is_one_row_unless_it_is_short_or_no_member_ran(running: int) -> None:
+    context = context_of(event("incident", 120, "a", incident(fault(), is_closed=True, votes=Votes(running, 3, 2))))
+    blind = [BlindSpan(since * NS, until * NS) for since, until in ((100, 120), (201, 230), (500, 505))]
+    missing = (200, 230, NOT_FETCHED), (300, 305, NOT_FETCHED), (400, 405, "disk full")
+    context.set_runs(
+        [ClusterState(now_ns=700 * NS, blind_spans=(*blind, BlindSpan(600 * NS)))],
+        [MissingSpan(since * NS, until * NS, reason) for since, until, reason in missing],
+    )
+    expected = [
+        "100-120 fault a",
+        *["100-120 no_data"] * running,
+        "200-230 no_data",
+        "400-405 no_data",
+        "600-700 no_data",
+    ]
+    assert listed(context, ClusterState()) == expected
+    assert listed(context, ClusterState(blind_spans=(BlindSpan(800 * NS),))) == [*expected, "800-900 no_data"]

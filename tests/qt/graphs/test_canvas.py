@@ -1,0 +1,150 @@
+"""When the graphs are drawn, which of them, and for what time."""
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtTest import QSignalSpy
+
+from helios_desktop.core.graphs.definitions import standard_graphs
+from helios_desktop.core.graphs.graph import IncidentFocus
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.selection import GraphSelection
+from tests.qt import user
+from tests.qt.graphs.driver import NBSP, drawn, graph, legend, run
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.incidents import incident_of
+from tests.support.recordings import written
+
+
+def at(second: int) -> int:
+    return (START_S + second) * NS
+
+
+def seconds(panel: GraphsPanel) -> list[int]:
+    return [round(at_ns / NS - START_S) for at_ns in drawn(panel).visible_ns()]
+
+
+def settle(panel: GraphsPanel) -> None:
+    """Draw twice, because the first frame can change the width of the gutter."""
+    drawn(drawn(panel))
+
+
+@pytest.mark.parametrize(("length_s", "period_s"), [(30, 0.9), (86_400, 4.9)])
+def test_longer_range_is_drawn_more_rarely(
+    panel: GraphsPanel, live: FakeCluster, length_s: int, period_s: float
+) -> None:
+    show(panel.view, live.monitor)
+    panel.range.follow(length_s)
+    settle(panel)
+    frames, heights = QSignalSpy(panel.updated), QSignalSpy(panel.heights_changed)
+    for later_s, count in (period_s - 0.1, 0), (0.2, 1), (0.2, 1):
+        live.now_s += later_s
+        panel.refresh()
+        assert (frames.count(), heights.count()) == (count, 0)
+    panel.redraw()
+    assert panel.is_loading
+
+
+def test_hidden_graphs_forget_the_pointer_and_catch_up_when_shown(panel: GraphsPanel, live: FakeCluster) -> None:
+    show(panel.view, live.monitor)
+    settle(panel)
+    panel.point(at(-5))
+    panel.hide()
+    run(live, 10)
+    panel.refresh()
+    assert (seconds(panel), panel.pointed_ns) == ([-60, 0], None)
+    panel.show()
+    assert seconds(panel) == [-50, 10]
+    panel.point(at(-5))
+    show(panel.view, FakeCluster().monitor)
+    assert panel.pointed_ns is None
+    panel.range.select(START_S - 9, START_S)
+    show(panel.view, live.monitor)
+    assert seconds(panel) == [-50, 10], "another cluster begins at its present"
+
+
+def test_screen_reader_is_not_interrupted_by_new_values(panel: GraphsPanel, live: FakeCluster) -> None:
+    panel.setFocus()
+    user.press(panel, "0")
+    show(panel.view, live.monitor)
+    for p99_ms in (4, 8):
+        run(live, 10, p99_ms)
+        panel.redraw()
+        assert f"p99 4{NBSP}ms" in drawn(panel).accessibleDescription()
+    panel.view.navigator.select_time(at(18))
+    assert f"p99 8{NBSP}ms" in drawn(panel).accessibleDescription()
+
+
+def test_incident_comes_before_an_open_node_and_each_asks_for_its_room(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 20)
+    show(panel.view, live.monitor)
+    settle(panel)
+    heights: list[None] = []
+    panel.heights_changed.connect(lambda: heights.append(None))
+
+    def rows() -> str:
+        settle(panel)
+        assert heights
+        heights.clear()
+        lanes = [lane.node if lane else "Leader" for lane in panel.lane_rows]
+        return " ".join(lanes + [placed.graph.definition.key for placed in panel.drawn])
+
+    panel.view.open_node("unknown")
+    assert rows() == "Leader latency commit_rate"
+    panel.shown.choose(["lag"])
+    assert rows() == "Leader lag"
+    panel.view.open_node("node2")
+    heights.clear()  # only the drawing finds that the node has two graphs
+    assert rows() == "node2 latency lag"
+    for node in ("node2", "node3"):
+        graph(panel).isolated = "node2"
+        incident = incident_of("stopped", [node], at(8))
+        panel.show_incident(IncidentFocus(incident, (at(5), at(15)), ["latency"], [at(1), at(8), at(18)]))
+        assert (rows(), seconds(panel), graph(panel).isolated) == ("node1 node2 node3 latency", [5, 15], None)
+    assert [marker.at_ns for marker in panel.drawn[0].style.markers] == [at(8)]
+    assert list(panel.data.focus_s or ()) == [START_S + 8, START_S + 20]
+    panel.shown.toggle("term")
+    assert rows() == "node1 node2 node3 latency term"
+    panel.show_incident(None)
+    assert (rows(), seconds(panel)) == ("node2 latency lag", [-40, 20])
+    panel.view.open_node(None)
+    assert [row.definition.key for row in panel.graphs] == ["lag"]
+
+
+def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 5)
+    show(panel.view, live.monitor)
+    assert legend(panel)[0][1] == "now"
+    panel.view.navigator.pause()
+    assert legend(panel)[0][1] == "last"
+    for second, title in (2, "at 22:13:22"), (2 - 86_400, "13 Nov at 22:13:22"):
+        panel.point(at(second))
+        assert legend(panel)[0][1].split() == title.split()
+
+
+async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, recorded: FakeCluster) -> None:
+    navigator = panel.view.navigator
+    show(panel.view, await open_replay(await written(recorded), recorded.monitor.config, at(10)))
+    navigator.select_time(at(-5))
+    assert (seconds(panel)[0], panel.range.is_whole) == (0, True)
+    panel.range.select(START_S, START_S + 20)
+    for second, expected in (15, [0, 20]), (100, [90, 110]), (20, [10, 30]):
+        navigator.select_time(at(second))
+        assert seconds(panel) == expected
+    navigator.select_time(None)
+    assert seconds(panel) == [10, 30]
+    panel.show_incident(IncidentFocus(incident_of("stopped", ["node1"], at(8)), (at(-30), at(25)), ["term"]))
+    assert seconds(panel) == [0, 25], "nothing was recorded earlier"
+    panel.close_files()
+    await navigator.shut_down()
+    await panel.tasks.wait()
+
+
+def test_choice_of_graphs_is_adapted_to_what_the_source_has(settings: QSettings) -> None:
+    settings.setValue("graphs", '{"shown": ["lag", "rpc::p90", "metric:gauge:elsewhere"]}')
+    selection = GraphSelection(standard_graphs(), settings)
+    selection.show(["term"])
+    assert settings.value("graphs") == '{"shown":["term","metric:gauge:elsewhere"]}'
+    assert selection.available(["unknown", "round_trip"]) == ["latency", "commit_rate"]
+    for keys, expected in ("", ""), ("lag latency term", "lag term latency"), ("term latency lag", "latency term lag"):
+        assert list(selection.with_latency(keys.split())) == expected.split()

@@ -1,0 +1,93 @@
+"""The context menu of a graph, and the graphs' entries in the menu bar and the palette."""
+
+import pytest
+from PySide6.QtCore import QEvent
+from PySide6.QtGui import QContextMenuEvent, QCursor
+from PySide6.QtWidgets import QApplication, QMenu
+
+from helios_desktop.qt.graphs.actions import GraphActions
+from helios_desktop.qt.graphs.graph_list import graph_menu
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, graph, run
+from tests.support.fakes import START_S, FakeCluster, show
+
+
+@pytest.fixture(autouse=True)
+def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 12)
+    live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 5}})
+    show(panel.view, live.monitor)
+    drawn(panel)
+
+
+def entries(menu: QMenu) -> list[str]:
+    return [action.text() if action.isEnabled() else f"({action.text()})" for action in menu.actions()]
+
+
+def titles(panel: GraphsPanel) -> list[str]:
+    return [placed.graph.definition.title for placed in drawn(panel).drawn]
+
+
+def context_menu(panel: GraphsPanel, number: int) -> QMenu:
+    at = drawn(panel).drawn[number].area.center().toPoint()
+    QApplication.sendEvent(panel, QContextMenuEvent(QContextMenuEvent.Reason.Mouse, at, panel.mapToGlobal(at)))
+    menu = QApplication.activePopupWidget()
+    assert isinstance(menu, QMenu)
+    return menu
+
+
+@pytest.mark.usefixtures("actions")
+def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -> None:
+    enlarge, both = "Enlarge (Esc to go back)", ["Commits", "Latency p99"]
+    always = ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…", "Time range from … to …"]
+    for number, offered, choice, expected in (
+        (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", both),
+        (1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
+        (0, ["Show all graphs\tEsc", "Move up", "(Move down)", "Remove graph"], "Move up", both[::-1]),
+        (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Remove", ["Commits"]),
+        (0, [enlarge, "(Move up)", "(Move down)", "(Remove graph)"], "Enlarge", ["Commits"]),
+    ):
+        menu = context_menu(panel, number)
+        assert entries(menu) == offered + always
+        user.choose_in(menu, choice)
+        assert titles(panel) == expected
+        QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+        assert not panel.findChildren(QMenu)
+
+
+async def test_first_graph_is_copied_unless_another_is_pointed_at(panel: GraphsPanel, actions: GraphActions) -> None:
+    commands, clipboard = {action.title: action for action in actions.create_actions()}, QApplication.clipboard()
+    assert list(commands)[:2] == ["Latency", "Commits"]
+    panel.setFocus()
+    before = QCursor.pos()
+    for area, title in (panel.drawn[1].area, "Commits"), (panel.axis_area, "Latency p99"):
+        QCursor.setPos(panel.mapToGlobal(area.center().toPoint()))
+        user.press(panel, "Ctrl+C")
+        await drawn(panel).tasks.wait()
+        assert clipboard.text().startswith(f"Time\t{title}")
+    QCursor.setPos(before)
+    commands["Copy a graph as &picture"].run()
+    assert not clipboard.image().isNull()
+
+
+def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPanel, actions: GraphActions) -> None:
+    palette = {entry.title: entry for entry in actions.palette_entries()}
+    assert palette.keys() & {"Last 5\xa0min", "Everything", "Commits"} == {"Last 5\xa0min", "Everything"}
+    panel.set_heights(1, 100)
+    panel.view.open_node("node2")
+    graph(panel).isolated = "node2"
+    palette["queue"].run()
+    assert (titles(panel), panel.view.node) == (["queue"], None)
+    palette["append_entries p50"].run()
+    assert (titles(panel), graph(panel).isolated) == (["Latency p50"], None)
+    assert panel.shown.keys == ["latency", "metric:gauge:queue", "commit_rate"]
+
+
+def test_menu_of_more_graphs_names_the_time_of_past_values(panel: GraphsPanel) -> None:
+    panel.range.select(START_S, START_S + 10)
+    menu = graph_menu(drawn(panel), panel)
+    assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag"]
+    user.choose_in(menu, "Lag")
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert (titles(panel), panel.findChildren(QMenu)) == (["Latency p99", "Lag"], [])

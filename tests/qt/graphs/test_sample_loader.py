@@ -1,0 +1,78 @@
+"""Which parts of a journal the graphs read, and when."""
+
+from pathlib import Path
+
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.qt.graphs.sample_loader import SampleLoader
+from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks, view_of
+from tests.support.waiting import until
+
+
+class Reader:
+    """Counts seconds from the start of the journal, which has the seconds 0 to 30 and 90 to 132."""
+
+    def __init__(self, cluster: FakeCluster) -> None:
+        self.view, self.tasks, self.loading_at_change = view_of(cluster), strict_tasks(), list[bool]()
+        self.loader: SampleLoader = SampleLoader(
+            self.tasks, lambda: self.loading_at_change.append(self.loader.is_loading)
+        )
+        self.loader.open(cluster.monitor.recording_path)
+
+    def starts_reading(self, since_s: float, until_s: float) -> bool:
+        """Request a range, and return whether the file is read for it."""
+        assert self.view.source is not None
+        scale = TimeScale(START_S * NS + round(since_s * NS), START_S * NS + round(until_s * NS), 1_000)
+        self.loader.request(self.view, self.view.source, scale)
+        return self.loader.is_loading
+
+    async def loaded(self) -> list[float]:
+        """Wait for the reading, and return the start and the end of each period."""
+        await self.tasks.wait()
+        ends_ns = (at_ns for period in self.loader.periods for at_ns in (period.since_ns, period.until_ns))
+        return [round(at_ns / NS - START_S, 1) for at_ns in ends_ns]
+
+
+async def test_missing_range_is_read_with_half_its_length_on_either_side(recorded: FakeCluster) -> None:
+    reader = Reader(recorded)
+    assert (await reader.loaded(), reader.loading_at_change) == ([], [False])
+    steps: list[tuple[str, float, float, bool, list[float]]] = [
+        ("before the journal", -50, -10, False, []),
+        ("earlier session", 10, 18, True, [6, 22]),
+        ("within the margins", 7, 21, False, [6, 22]),
+        ("zoomed in a little", 12, 15, False, [6, 22]),
+        ("just after the margin", 10.1, 22.1, True, [4.1, 28.1]),
+        ("before the margin", 4, 12, True, [0, 16]),
+        ("zoomed in far", 12, 13, True, [11.5, 13.5]),
+        ("partly in memory", 70, 130, True, [90, 100]),
+        ("all in memory", 100, 130, False, []),
+    ]
+    for name, since_s, until_s, is_read, expected in steps:
+        reader.loading_at_change.clear()
+        assert (reader.starts_reading(since_s, until_s), await reader.loaded()) == (is_read, expected), name
+        assert reader.loading_at_change == [False] * is_read, name
+
+
+async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(recorded: FakeCluster) -> None:
+    reader = Reader(recorded)
+    reader.view.navigator.seek((START_S + 100) * NS)
+    await until(lambda: reader.view.is_replay)
+    for later_s, is_read in (0, True), (0.5, False), (1, True):
+        await reader.loaded()
+        recorded.now_s += later_s
+        assert reader.starts_reading(100, 200) is is_read
+    await reader.loaded()
+    await reader.view.navigator.shut_down()
+
+
+async def test_nothing_of_a_journal_stays_or_arrives_after_it_was_left(recorded: FakeCluster, tmp_path: Path) -> None:
+    reader = Reader(recorded)
+    loader = reader.loader
+    loader.close()
+    assert (await reader.loaded(), loader.first_ns) == ([], None)
+    loader.open(recorded.monitor.recording_path)
+    await reader.loaded()
+    assert reader.starts_reading(10, 18)
+    loader.open(tmp_path / "missing.journal")
+    assert (await reader.loaded(), loader.first_ns, loader.is_loading) == ([], None, False)
+    loader.first_ns = START_S * NS  # as if the file was deleted later
+    assert (reader.starts_reading(10, 18), await reader.loaded()) == (True, [])

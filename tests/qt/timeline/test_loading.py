@@ -1,0 +1,314 @@
+"""The timeline without a window: which rows it loads, when it follows the present, and where it scrolls."""
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QPoint
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QSignalSpy
+from PySide6.QtWidgets import QApplication, QMenu, QToolTip
+
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.row import Query, RowKind
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.loader import STEP
+from helios_desktop.qt.timeline.panel import TimelinePanel
+from tests.qt import user
+from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of
+from tests.support.recordings import NODES, go_on, written
+from tests.support.waiting import until
+
+
+def time_of(number: int) -> int:
+    return (START_S + 1 + number) * NS
+
+
+def down(newest: int, oldest: int) -> list[int]:
+    return list(range(newest, oldest - 1, -1))
+
+
+class PanelDriver:
+    """A timeline that is refreshed only by the test, and a cluster that reports numbered errors."""
+
+    def __init__(self, fake: FakeCluster) -> None:
+        self.fake, self.view, self.tasks = fake, view_of(fake), strict_tasks()
+        self.chosen_ns: tuple[int, int] | None = None
+        self.events: dict[int, int] = {}
+        self.panel = TimelinePanel(self.view, self.tasks, lambda: self.chosen_ns)
+        self.header, self.rows = self.panel.header, self.panel.rows
+        self.view.source_changed.connect(self.panel.show_source)
+        self.panel.resize(700, 250)
+        self.panel.show()
+        self.panel.show_source()
+
+    async def refresh(self) -> None:
+        """Load what is new."""
+        self.panel.refresh()
+        await self.tasks.wait()
+
+    async def errors(self, numbers: Iterable[int]) -> None:
+        """Report an error for each number, at its time."""
+        for number in numbers:
+            self.fake.now_s, self.events[number] = time_of(number) // NS, self.fake.monitor.log.end
+            self.fake.frame("node2", "error", {"error": f"fault {number}"})
+        await self.refresh()
+
+    async def listed(self) -> list[int]:
+        """Wait for the rows, and return the numbers of the errors among them."""
+        await self.tasks.wait()
+        return [int(line.row.text.split()[-1]) for line in self.panel.model.lines if line.row.type == "error"]
+
+    async def is_centred(self, number: int) -> bool:
+        """Wait for the rows, and return whether this error is within a line of the middle."""
+        await self.tasks.wait()
+        return abs(int(self.rows.indexAt(self.rows.viewport().rect().center()).data().split()[-1]) - number) <= 1
+
+    @property
+    def selected(self) -> list[int | None]:
+        """The events of the selected rows."""
+        return [row.event for row in self.rows.selected_rows()]
+
+    def click_top(self) -> None:
+        """Click the first line in view."""
+        self.rows.viewport().grab()
+        user.click(self.rows.viewport(), QPoint(20, 5))
+
+
+@pytest.fixture
+async def driver(qapp: QApplication, live: FakeCluster) -> AsyncIterator[PanelDriver]:
+    made = PanelDriver(live)
+    await made.tasks.wait()
+    yield made
+    made.panel.close()
+    made.panel.close_files()
+    await made.tasks.wait()
+    await made.view.navigator.shut_down()
+    made.panel.deleteLater()
+
+
+async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(driver: PanelDriver) -> None:
+    rows, last = driver.rows, 3 * STEP + 50
+    await driver.errors(range(last + 1))
+    driver.panel.scroll_to(time_of(last - 20))
+    assert await driver.is_centred(last - 20)
+    assert await driver.listed() == down(last, last - STEP + 1)
+    driver.panel.scroll_to(time_of(STEP + 20))
+    assert await driver.is_centred(STEP + 20)
+    await driver.refresh()
+    assert await driver.listed() == down(2 * STEP + 20, 21)
+    bar = rows.verticalScrollBar()
+    bar.setValue(bar.maximum() - 1)
+    assert await driver.listed() == down(2 * STEP + 20, 0)
+    rows.scrollToBottom()
+    assert not driver.panel.is_loading
+    for top, newest in ((2 * STEP + 20, 3 * STEP + 20), (3 * STEP + 20, last)):
+        assert rows.newer.text() == "Newest rows"
+        rows.scrollToTop()
+        assert await driver.listed() == down(newest, 0)
+        assert await driver.is_centred(top)
+    assert rows.newer.isHidden()
+    await driver.errors([last + 1])
+    assert (await driver.listed(), rows.newer.text()) == (down(last, 0), "1 new")
+    rows.scrollToTop()
+    await until(rows.newer.isHidden)
+    before = await driver.listed()
+    await driver.errors([last + 2])
+    assert await driver.listed() == down(last + 2, before[-1])
+
+
+async def test_button_loads_older_rows_if_the_list_is_too_short_to_scroll(driver: PanelDriver) -> None:
+    driver.panel.resize(300, (STEP + 5) * driver.rows.sizeHintForRow(0))
+    await driver.errors(range(STEP + 10))
+    user.click(driver.rows.older)
+    assert await driver.listed() == down(STEP + 9, 0)
+
+
+async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDriver) -> None:
+    await driver.errors(range(STEP))
+    driver.view.navigator.pause()
+    for numbers, text in (([STEP], "1 new"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ new")):
+        await driver.errors(numbers)
+        assert (await driver.listed(), driver.rows.newer.text()) == (down(STEP - 1, 0), text)
+    user.click(driver.rows.newer)
+    assert (await driver.listed(), driver.view.is_paused) == (down(2 * STEP, STEP + 1), False)
+
+
+async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: PanelDriver) -> None:
+    await driver.errors([0])
+    driver.click_top()
+    driver.panel.follow_present()
+    await driver.errors([1])
+    assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
+    driver.header.chips.choose(RowKind.ERRORS, RowKind.PERIODIC)
+    await driver.errors([2])
+    assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
+    user.click(driver.rows.newer)
+    await driver.errors([3])
+    assert (await driver.listed(), driver.selected) == ([3, 2, 1, 0], [])
+
+
+async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(driver: PanelDriver) -> None:
+    panel = driver.panel
+    await driver.errors(range(60))
+    for number in (20, 40):
+        panel.select(driver.events[number])
+        assert driver.selected == []
+        assert await driver.is_centred(number)
+    for ignored in (driver.events[40], 10**6):
+        panel.select(ignored)
+        assert driver.selected == [driver.events[40]]
+    driver.header.choose(EventFilter(text="fault"))
+    assert await driver.is_centred(40)
+    assert driver.selected == [driver.events[40]]
+    driver.rows.clearSelection()
+    driver.view.set_appearance(DARK, TimeStyle.RELATIVE)
+    await driver.tasks.wait()
+    assert driver.rows.verticalScrollBar().value() == 0
+    panel.pinned_ns = lambda: time_of(30)
+    driver.header.clear()
+    assert await driver.is_centred(30)
+
+
+async def test_typed_range_comes_before_the_selected_one_and_that_before_the_followed_one(driver: PanelDriver) -> None:
+    driver.chosen_ns = time_of(3), time_of(4)
+    await driver.errors(range(6))
+    assert await driver.listed() == [5, 4, 3]
+    driver.panel.show_range((time_of(1), time_of(3)))
+    assert await driver.listed() == [2, 1]
+    for chosen, numbers in (
+        (EventFilter(since_ns=time_of(4)), [5, 4]),
+        (EventFilter(until_ns=time_of(2)), [1, 0]),
+        (EventFilter(text="fault", since_ns=time_of(9)), []),
+        (EventFilter(text="fault", until_ns=time_of(0)), []),
+    ):
+        driver.header.choose(chosen)
+        assert await driver.listed() == numbers
+        assert driver.rows.accessibleDescription() == ("" if numbers else "No rows match in this time range.")
+
+
+async def test_chips_count_the_matches_and_totals_ignore_the_filter(driver: PanelDriver) -> None:
+    def chips() -> list[str]:
+        return [driver.header.chips.buttons[kind].text() for kind in (RowKind.ERRORS, RowKind.PERIODIC)]
+
+    await driver.errors(range(3))
+    assert chips() == ["Errors 3", "Periodic 3"]
+    driver.header.choose(EventFilter(text="absent"))
+    assert (chips(), driver.header.message.text()) == (["Errors …", "Periodic"], "Searching…")
+    await driver.tasks.wait()
+    assert (chips(), driver.header.message.text()) == (["Errors 0", "Periodic"], "0 matches")
+    assert driver.panel.totals is not None
+    assert driver.panel.totals[RowKind.ERRORS] == 3
+    driver.header.clear()
+    assert chips() == ["Errors …", "Periodic …"]
+
+
+async def test_other_cluster_empties_the_list_at_once_and_the_list_says_why(driver: PanelDriver) -> None:
+    panel, notice, changes = driver.panel, driver.rows.accessibleDescription, QSignalSpy(driver.panel.page_changed)
+    await driver.errors([0])
+    show(driver.view, FakeCluster(name="Other").monitor)
+    assert (panel.model.lines, panel.totals, notice(), changes.count()) == ([], None, "Searching…", 2)
+    await driver.tasks.wait()
+    assert notice() == "Waiting for the first message."
+    show(driver.view, driver.fake.monitor)
+    show(driver.view, None)
+    assert await driver.listed() == []
+    assert (notice(), panel.is_loading, panel.open_export()) == ("Not connected.", False, None)
+
+
+async def test_file_follows_both_ends_of_the_chosen_range(recorded: FakeCluster, driver: PanelDriver) -> None:
+    driver.fake = recorded
+    await driver.errors(range(200, 205))
+    show(driver.view, await open_replay(await written(recorded), recorded.monitor.config, recorded.now_ns))
+    assert await driver.listed() == down(204, 200)
+    driver.panel.refresh()
+    assert not driver.panel.is_loading
+    driver.chosen_ns = time_of(201), time_of(203)
+    await driver.refresh()
+    driver.panel.select(driver.events[201])
+    assert (await driver.listed(), driver.selected) == ([202, 201], [driver.events[201]])
+
+
+async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
+    recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
+) -> None:
+    await asyncio.to_thread((await written(recorded)).rename, tmp_path / "moved")
+    other, driver.fake, message = driver.fake, recorded, driver.header.message
+    show(driver.view, recorded.monitor)
+    await driver.tasks.wait()
+    await driver.errors([200])
+    assert await driver.listed() == [200]
+    assert message.text().startswith("Cannot read older events: ")
+    assert message.text().endswith(". Showing only those in memory.")
+    driver.header.clear()
+    show(driver.view, other.monitor)
+    await driver.tasks.wait()
+    assert not message.isVisible()
+
+
+async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver) -> None:
+    fake, panel, navigator = driver.fake, driver.panel, driver.view.navigator
+    for term, calm_s in ((4, 5), (6, 80), (8, 80)):
+        fake.phase("node1", Phase.LIVE)
+        go_on(fake, calm_s, term=term)
+        fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+        go_on(fake, 15, leader="node2", term=term + 1, nodes=NODES[1:])
+    driver.header.chips.choose(RowKind.FAULTS)
+    await driver.refresh()
+    keys = [incident.key for incident in panel.incidents()]
+    assert len(keys) == 3
+    for step, place in ((1, 2), (-1, 1), (-1, 0), (-1, 0), (1, 1), (1, 2)):
+        panel.step_to_incident(step)
+        await driver.tasks.wait()
+        assert navigator.incident is not None
+        assert navigator.incident.incident.key == keys[place]
+        assert [row.incident and row.incident.key for row in driver.rows.selected_rows()] == [keys[place]]
+    navigator.go_live()
+    await driver.tasks.wait()
+    assert driver.selected == []
+    panel.row_opened.connect(lambda row: navigator.open_incident(row.incident))
+    driver.click_top()
+    assert (len(driver.selected), panel.is_loading, bool(navigator.incident)) == (1, False, True)
+    navigator.go_live()
+    await driver.tasks.wait()
+    assert driver.selected == []
+
+    navigator.pause()
+    before_ns = panel.page.rows[0].until_ns
+    go_on(fake, 10, leader="node2", term=9, nodes=NODES[1:])
+    await driver.refresh()
+    assert panel.page.rows[0].until_ns > before_ns, "a fault that lasts grows, even while the rows are held"
+
+
+async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: PanelDriver) -> None:
+    view, header = driver.view, driver.header
+    view.open_node("node1")
+    user.fill(header.search, "node:node1 x")
+    user.press(header, "Return")
+    assert driver.rows.hasFocus()
+    header.chips.choose(RowKind.ERRORS)
+    view.navigator.pause()
+    header.show_new_incidents(1)
+    user.click(header.unseen_button)
+    assert (view.node, view.is_paused, driver.panel.query) == (None, False, Query())
+
+
+async def test_menu_copies_the_row_and_clears_the_filter(driver: PanelDriver) -> None:
+    def choose(title: str) -> str:
+        user.click(driver.rows.viewport(), QPoint(20, 5), user.RIGHT)
+        user.choose(driver.panel.findChildren(QMenu)[-1], title)
+        return QGuiApplication.clipboard().text()
+
+    driver.header.choose(EventFilter(text="fault"))
+    await driver.errors([0])
+    driver.panel.setFocus()
+    user.press(driver.rows, "Ctrl+C")
+    assert QToolTip.text() == "Nothing to copy: select a row first."
+    assert choose("Copy as text") == "2023-11-14 22:13:21.000 UTC  node2 reported an error: fault 0"
+    assert choose("Copy raw") == driver.fake.monitor.log[driver.events[0]].observation.text
+    choose("Clear the filter")
+    assert driver.panel.query == Query()
