@@ -73,7 +73,11 @@ async def test_past_incident_replaces_band_and_cards_until_escape(window: MainWi
     assert "was partitioned" in panels.title.title.text()
     assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 36)
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
-    assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
+    # The incident's length is added on both sides, but not before the recording begins.
+    length_ns, replay = until_ns - since_ns, window.view.replay
+    assert replay is not None
+    first_ns = max(replay.first_ns, since_ns - length_ns)
+    assert panels.charts.scale.span_ns == pytest.approx(until_ns + length_ns - first_ns, rel=0.01)
     assert panels.charts.shown.keys != ["lag"]
     assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
