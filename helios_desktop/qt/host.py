@@ -11,9 +11,10 @@ from helios_desktop.qt.live_settings import LiveSettings
 
 
 class AppInterface(Protocol):
-    """Implemented by `WindowHost`. The window runs the coroutines as its tasks.
+    """The application's services for a window: settings, saved clusters, and opening clusters and recordings.
 
-    Several clusters can be open. The application tells the window's navigator when they change.
+    `WindowHost` implements this protocol. The window runs the async methods in its own tasks. The application notifies
+    the window's navigator when the list of open clusters changes.
     """
 
     @property

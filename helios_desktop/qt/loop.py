@@ -55,7 +55,10 @@ def gc_in_this_thread() -> Iterator[None]:
 
 
 class Collector:
-    """Runs Python's garbage collection from a Qt timer in the current thread, until `stop`."""
+    """Runs Python's garbage collection from a Qt timer in the current thread, from construction until `stop`.
+
+    Call `gc.disable()` first, so that no other thread collects Qt objects.
+    """
 
     def __init__(self) -> None:
         self._survivors = len(gc.get_objects())

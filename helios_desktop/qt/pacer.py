@@ -60,7 +60,10 @@ class Pacer(QObject):
         window.installEventFilter(self)
 
     def add(self, panel: QWidget, refresh: Callable[[], None]) -> None:
-        """Call `refresh` for each frame while `panel` is visible."""
+        """Register `refresh` to be called on new data and periodically, while `panel` is visible.
+
+        `refresh` must be cheap if nothing has changed. It stays registered until `stop`.
+        """
         self._panels.append((panel, refresh))
 
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
@@ -84,7 +87,7 @@ class Pacer(QObject):
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
     def refresh(self) -> None:
-        """Refresh immediately, for example after an action of the user."""
+        """Call the callback of each visible panel now. No panel is refreshed if the window is hidden or minimised."""
         self._frame.stop()
         self._is_requested = False
         late_ms = self._since.restart() - self._due_ms

@@ -164,9 +164,14 @@ def with_file(shown: Shown, replay: Replay, path: Path | None) -> Shown:
 
 
 def with_journal(shown: Shown, replay: Replay) -> Shown:
-    """Return the `Past` of the live cluster, whose journal is open in `replay`; `shown` without a live cluster.
+    """Return the view that results from switching to a replay of the live cluster's journal.
 
-    The past incident of a paused view stays open.
+    Args:
+        shown: The current view. If it is paused on a past incident, that incident stays open.
+        replay: The open journal of the view's live cluster.
+
+    Returns:
+        A `Past` view; `shown` unchanged if it has no live cluster.
     """
     live, incident = live_of(shown), shown.incident if isinstance(shown, Paused) else None
     return shown if live is None else Past(live, replay, incident if incident and incident.is_past else None)
@@ -194,7 +199,10 @@ def paused(shown: Shown) -> Shown:
 
 
 def present(shown: Shown) -> Shown:
-    """Return the live view, which keeps an ongoing incident; the start page if there is no live cluster."""
+    """Return the live view of the shown cluster; the start page if there is no live cluster.
+
+    An incident that the user has opened stays open, unless it is a past incident.
+    """
     content, live = content_of(shown), live_of(shown)
     if content is None or live is None:
         return OnStartPage()
@@ -202,9 +210,10 @@ def present(shown: Shown) -> Shown:
 
 
 def closed(shown: Shown) -> Shown:
-    """Return the view without its frontmost page, pause, replay or incident.
+    """Return what the window shows after the user closes `shown`. Monitoring is not affected.
 
-    The live cluster itself stays: only its owner can stop monitoring it.
+    A page returns to the view behind it, and a pause or replay to the live view. If there is no such view, the
+    result is the start page. A live view only loses its opened incident.
     """
     if isinstance(shown, Page):
         return shown.behind or OnStartPage()
@@ -212,7 +221,10 @@ def closed(shown: Shown) -> Shown:
 
 
 def escaped(shown: Shown) -> Shown:
-    """Return the view after Escape: as `closed`, but a file stays open, because the key is pressed so often."""
+    """Return the view after the Escape key, which leaves the frontmost page, pause, replay or incident.
+
+    Unlike `closed`, it keeps a shown file open and only clears its incident, because Escape is pressed so often.
+    """
     return with_incident(shown, None) if isinstance(shown, File) else closed(shown)
 
 

@@ -95,7 +95,7 @@ class ViewContext(QObject):
 
     @property
     def source(self) -> ClusterSource | None:
-        """The cluster that is shown, live or replayed."""
+        """The monitor or replay whose data the panels draw; None if there is neither."""
         return self.navigator.source
 
     @property
@@ -110,7 +110,10 @@ class ViewContext(QObject):
 
     @property
     def monitor(self) -> Monitor | None:
-        """The monitor of the shown cluster in a live or paused view, otherwise None. `live` also covers its past."""
+        """The monitor of the shown cluster in a live or paused view, otherwise None.
+
+        Use `live` to get the monitor also while the cluster's past is replayed.
+        """
         return None if self.is_replay else self.live
 
     @property
@@ -132,7 +135,7 @@ class ViewContext(QObject):
 
     @property
     def is_paused(self) -> bool:
-        """Whether the view is paused."""
+        """Whether the view shows a frozen state of a live cluster, which is still monitored meanwhile."""
         return isinstance(content_of(self.navigator.shown), Paused)
 
     @property
@@ -142,7 +145,7 @@ class ViewContext(QObject):
 
     @property
     def is_file(self) -> bool:
-        """Whether a file is shown."""
+        """Whether the view replays an opened recording or logs, even if the start page or *All clusters* covers it."""
         return isinstance(content_of(self.navigator.shown), File)
 
     @property
@@ -157,7 +160,7 @@ class ViewContext(QObject):
 
     @property
     def has_graphs(self) -> bool:
-        """False for logs, which have no measurements."""
+        """Whether the shown source has measurements to plot. False for a cluster that is known from log files."""
         return self.state.reports_replication
 
     @property
@@ -173,7 +176,7 @@ class ViewContext(QObject):
 
     @property
     def incident(self) -> Incident | None:
-        """The incident that the window shows. Compare incidents by their `key`."""
+        """The incident that the window shows; None if no incident is shown. Compare incidents by their `key`."""
         return None if self._description is None else self._description.incident
 
     @property

@@ -31,7 +31,7 @@ def configure(level: str, form: str) -> None:
 
 
 def reset() -> None:
-    """Remove the handler, and restore Python's default level."""
+    """Undo `configure` for the root logger: remove the gateway's handler, and set the level to WARNING."""
     root = logging.getLogger()
     for handler in root.handlers[:]:
         if isinstance(handler.formatter, TextLines | JsonLines):
@@ -40,7 +40,10 @@ def reset() -> None:
 
 
 class TextLines(logging.Formatter):
-    """One sentence per line. Only errors of the gateway itself have a traceback."""
+    """Formats a log record as `helios-gateway: LEVEL: message`, with control characters escaped.
+
+    A traceback follows if the record has exception information.
+    """
 
     def __init__(self) -> None:
         super().__init__("helios-gateway: %(levelname)s: %(message)s")
@@ -68,7 +71,10 @@ class JsonLines(logging.Formatter):
 
 
 class AccessLog(AbstractAccessLogger):
-    """One line per request."""
+    """Logs the client address, method, path, status and duration of each HTTP request, at level INFO.
+
+    Pass the class to aiohttp as `access_log_class`. The query string is not logged.
+    """
 
     def log(self, request: web.BaseRequest, response: web.StreamResponse, time: float) -> None:
         """Log a request that took `time` seconds."""

@@ -236,7 +236,10 @@ class WatchedSimulation(SimulatedCluster):
         self._monitor: _SimulationMonitor | None = None
 
     async def run(self) -> None:
-        """Advance the simulation until cancelled. It is always watched, so that a page has its earlier incidents."""
+        """Advance and monitor the simulation until cancelled.
+
+        The overview is updated even without clients, so that a web page opened later shows earlier incidents.
+        """
         async with asyncio.TaskGroup() as group:
             group.create_task(super().run())
             while True:

@@ -12,13 +12,13 @@ AlertKey = tuple[AlertKind, str]
 
 
 class Trouble(NamedTuple):
-    """A part of a condition that is worth a notification.
+    """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
-        name: Such as `outage` or `lost n1`. The name means the same to all recorders, and stays if a cause becomes
-            clearer.
-        occurrence: Rises if the trouble comes back; 0 if a recurrence needs no notification. Each run counts for
-            itself, so the number is never shared.
+        name: Such as `outage` or `lost n1`. All recorders use the same name, and it does not change if the
+            cause becomes clearer.
+        occurrence: Increases if the problem comes back; 0 if a recurrence needs no notification. It cannot
+            be compared between recorders or across restarts, because each run counts separately.
     """
 
     name: str
@@ -51,7 +51,7 @@ class Condition(Struct, frozen=True, gc=False):
 
     @property
     def key(self) -> AlertKey:
-        """The key that identifies the condition."""
+        """The pair `(kind, subject)`, which identifies the condition."""
         return self.kind, self.subject
 
 

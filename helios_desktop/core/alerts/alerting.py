@@ -66,7 +66,10 @@ class ClusterAlerting:
         )
 
     def follow(self, source: Monitor | None) -> None:
-        """Check `source` instead of the previous source; None stops the checks. The existing alerts are kept."""
+        """Listen to the monitor `source`, instead of the previous monitor, and check it for alerts from now on.
+
+        None stops the checks. The existing alerts are kept.
+        """
         if source is not self.source:
             self.stop()
             self.source = source

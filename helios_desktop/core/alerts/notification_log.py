@@ -66,7 +66,7 @@ class SentAlert(Struct, frozen=True):
 
     @property
     def objections(self) -> int:
-        """How often a recorder has objected to a proposed end."""
+        """How many times a recorder proposed to resolve this alert and the proposal was rejected (see `votes`)."""
         return self.votes // 2
 
     def announcement(self, trouble: Trouble, taken: Collection[str] = ()) -> str:
@@ -137,14 +137,18 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
 
 
 def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[str] = frozenset()) -> SentAlert:
-    """Return the entry of an active alert, due again if there is a higher severity, a reminder or a new trouble.
+    """Return the updated notification log entry of an alert that is still active.
+
+    Another notification becomes due if the severity has risen, it is time for a reminder, or `troubles` has
+    a new name. Otherwise the entry is unchanged.
 
     Args:
         entry: The alert's entry so far.
         alert: The alert as of this check.
-        now_ns: The time of the check, since the Unix epoch. Alerts about the monitor itself get a reminder every
-            `REPEAT_NS`.
-        troubles: The `SentAlert.announcement` of each of the alert's troubles.
+        now_ns: The time of the check, since the Unix epoch. Alerts about the monitor itself get a reminder
+            every `REPEAT_NS`.
+        troubles: The names of the alert's separate problems, such as "outage 2", from
+            `SentAlert.announcement`.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
     reminders = 0 if alert.kind == "incident" else (now_ns - active.since_ns) // REPEAT_NS
@@ -209,7 +213,11 @@ def moved(entry: SentAlert, by_ns: int) -> SentAlert:
 
 
 def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:
-    """Return `entry` after `channel` has accepted `notification`. The channel's stage never goes back."""
+    """Return a copy of `entry` whose `delivered` records that `channel` has accepted `notification`.
+
+    If a later notification was already delivered there, that record stays. Notifications are ordered by
+    whether the alert is resolved, then by severity, then by `repeat`.
+    """
     stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
     return replace(entry, delivered={**entry.delivered, channel: stage})
 

@@ -74,7 +74,7 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
 
 
 def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
-    """Return a sentence that says to which members a tunnel or forwarded port may have ended.
+    """Return a sentence such as "The tunnel or forwarded port to node2 may have ended".
 
     Only the observers with `is_tunnel_in_doubt` count. The result is "" if there are none.
     """

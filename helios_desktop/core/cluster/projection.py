@@ -43,7 +43,7 @@ def fold_as_recorded(
 
 
 class ClusterProjection:
-    """What is known about one cluster, live and in a replay alike.
+    """The state, events and time series of one cluster, live or in a replay. Pass each observation to `apply`.
 
     The arguments are also attributes.
 
@@ -51,7 +51,8 @@ class ClusterProjection:
         state: Replaced with every observation, so that it can be compared by identity.
         log: The latest events; changed in place.
         series: The data of the graphs; changed in place.
-        is_restored: The state derives from a checkpoint, so it is repaired if the fold fails.
+        is_restored: The state derives from a checkpoint. If `apply` fails, it then retries once with a state
+            rebuilt from the servers' last reports.
     """
 
     def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore, *, is_restored: bool = False) -> None:
@@ -61,13 +62,15 @@ class ClusterProjection:
         self.series = series
 
     def apply(self, observation: Observation, stored: StoredEvents = None) -> RecordedObservation:
-        """Apply one observation. Return it with its events and their numbers in the log.
-
-        If the fold raises an exception, the state stays as it was.
+        """Update the cluster's state with one observation. If computing the new state fails, the old state is kept.
 
         Args:
             observation: The next observation.
-            stored: The events that another version has recorded for the observation; None lets the fold derive them.
+            stored: The events that another version of this program recorded for the observation, to use instead
+                of deriving them again. None derives the events.
+
+        Returns:
+            The observation with its events and their numbers in the event log.
         """
         step = partial(self._apply_to, observation=observation, stored=stored)
         return with_repair(step, self.state) if self.is_restored else step(self.state)

@@ -185,11 +185,14 @@ class Freshness(Struct, frozen=True, gc=False):
 class IntervalMean(Struct, frozen=True, gc=False):
     """The mean latency of one kind of RPC between two messages, derived from cumulative statistics.
 
+    Start with `IntervalMean()`, and call `next_mean` for each latency message. A server may report a sliding
+    window instead of totals, so there is a mean only after several messages were consistent with totals.
+
     Attributes:
-        fits: How many consecutive pairs of messages were consistent with cumulative totals; negative after a pair that
-            was not.
-        digits: The most decimal places that an average had.
-        mean_ms: The mean of the RPCs between the last two counts; None unless it is proved.
+        fits: Counts the consistent pairs of messages. An inconsistent pair sets it far below 0.
+        digits: The most decimal places in a reported average, from which the rounding error is estimated.
+        mean_ms: The mean of the RPCs between the last two counts; None if `fits` is too low, or the rounding
+            error is too large.
         earlier: The count and the average in milliseconds of the earlier of the two messages that give `mean_ms`.
     """
 
@@ -204,9 +207,10 @@ class LatencyLevel(Struct, frozen=True, gc=False):
 
     Attributes:
         usual_ms: The last values outside of rises, oldest first.
-        rise: The rise that lasts, if any.
+        rise: The ongoing rise, if any.
         last_ns: When the last value arrived, since the Unix epoch; 0 before the first.
-        has_totals: Whether the values are means between two messages, because the averages are totals.
+        has_totals: True if the server reports averages since its start. The values are then the computed
+            means between two messages (`IntervalMean`). Otherwise, they are the reported averages.
     """
 
     usual_ms: tuple[float, ...] = ()
@@ -216,7 +220,10 @@ class LatencyLevel(Struct, frozen=True, gc=False):
 
 
 class ObserverState(Struct, frozen=True, gc=False):
-    """What a gateway or an etcd member has reported, and how its reports reach the monitor."""
+    """What a gateway or an etcd member has reported, and how its reports reach the monitor.
+
+    `name` identifies the connection, and is its key in `ClusterState.observers`. For the member's ID, use `node`.
+    """
 
     name: str
     source: str = HELIOS_SOURCE
@@ -252,7 +259,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def node(self) -> str | None:
-        """The member that it observes; None until that is known."""
+        """The id of the member that this server reports on; None until that is known."""
         return self.report.node
 
     @property
@@ -262,7 +269,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def valid_ns(self) -> int:
-        """How long a report is evidence for the present after it was received: until the next one is overdue."""
+        """How long a report counts as current after it was received: the status period plus 2 s."""
         return self.capabilities.status_period_ns + 2 * NS
 
     @property
@@ -567,7 +574,10 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def reports_replication(self) -> bool:
-        """Whether lag, links and writes can be known."""
+        """Whether all observed servers can report log indices and peer contacts; True if there are no servers.
+
+        Replication lag, the state of links and whether writes work are derived from these reports.
+        """
         return all(observer.capabilities.reports_replication for observer in self.observers.values())
 
     @property
@@ -589,7 +599,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         return bool(self.members) and observer.node in self.role_spans and observer.node not in self.members
 
     def role_text(self, role: Role) -> str:
-        """Return a role's display name in lower case: "leaderless" for a candidate if the servers report none."""
+        """Return a role's display name in lower case.
+
+        A candidate is called "leaderless" if the servers lack `Capabilities.reports_candidates`.
+        """
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
         )

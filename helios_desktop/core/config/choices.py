@@ -104,7 +104,7 @@ def choice_of(addresses: Sequence[Address]) -> ConnectChoice:
 
 
 def ssh_choice(otherwise: ConnectChoice) -> ConnectChoice:
-    """Return the choice for SSH, or `otherwise` if no plugin has one."""
+    """Return the Connect dialog's option for connecting over SSH; `otherwise` if `CHOICES` has no such option."""
     return next((choice for choice in CHOICES if choice.is_ssh), otherwise)
 
 

@@ -74,7 +74,7 @@ class SourceOptions:
 
     @property
     def is_given(self) -> bool:
-        """Whether there is a cluster. If not, the window asks for one."""
+        """Whether the options name a cluster or select the demo."""
         return self.is_demo or bool(self.name)
 
 

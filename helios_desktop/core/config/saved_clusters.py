@@ -331,7 +331,11 @@ class Trash:
         return self._removals[-1].saved_cluster if self._removals else None
 
     async def remove(self, saved_cluster: SavedCluster) -> None:
-        """Remove a cluster and its secrets. If this raises `SavedClusterError`, nothing changed."""
+        """Remove a saved cluster and its secrets, and keep both in memory for `undo`.
+
+        Raises:
+            SavedClusterError: The cluster cannot be removed. Nothing has changed.
+        """
         async with self._lock:
             removal = _Removal(saved_cluster, self._saved_clusters.remove(saved_cluster.id))
             self._removals.append(removal)

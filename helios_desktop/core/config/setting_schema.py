@@ -131,7 +131,11 @@ def sections_of(root: type[Struct]) -> tuple[Section, ...]:
 
 
 def settings_of(root: type[Struct]) -> dict[tuple[str, ...], Setting]:
-    """Return the settings of all sections by their paths."""
+    """Return the settings of all sections by their paths, such as `("window", "theme")`.
+
+    Args:
+        root: The type of the whole settings file. Each of its fields is a section: a Struct of settings.
+    """
     return {setting.path: setting for section in sections_of(root) for setting in section.settings}
 
 

@@ -39,7 +39,10 @@ class SettingsFile:
         self.path = config_path(FILE, folder)
 
     def read(self) -> tuple[Settings, tuple[Mistake, ...]]:
-        """Return the settings and the mistakes in the file. Never raises."""
+        """Read the file, and return the settings and the mistakes in it. Never raises.
+
+        An invalid value is replaced by its default. An unreadable file gives the defaults and one mistake.
+        """
         try:
             text = read_config_text(self.path)
         except FileError as error:

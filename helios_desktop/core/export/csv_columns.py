@@ -52,7 +52,7 @@ CSV_COLUMNS: Final = (
 
 
 def csv_header() -> str:
-    """Return the header line of a CSV file."""
+    """Return the names in `CSV_COLUMNS` as a comma-separated line that ends with CRLF."""
     return table_line(CSV_COLUMNS)
 
 

@@ -95,7 +95,11 @@ def row_data(row: Row) -> dict[str, object] | None:
 
 
 def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
-    """Return the JSON values `data` (the documented keys) and `extra` (what else the gateway sent, or empty)."""
+    """Return the values of the `data` and `extra` fields of an exported event, ready to encode as JSON.
+
+    `data` is `event.body.record()`, plus `node_id` for a role change. `extra` has any other fields that
+    the gateway sent, and can be empty.
+    """
     data: Any = event.body.record()
     if event.body.__class__ is StateChange and event.node:
         data = {"node_id": event.node, **data}  # the message itself does not name the node

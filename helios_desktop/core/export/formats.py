@@ -155,12 +155,12 @@ class Format(StrEnum):
 
     @property
     def is_json(self) -> bool:
-        """Whether times are always in UTC, and the first line has the metadata."""
+        """Whether the file is JSON Lines. Its times are then always in UTC, and its first line has the metadata."""
         return self.suffix == ".jsonl"
 
     @property
     def has_rows(self) -> bool:
-        """Whether the file has rows. Otherwise it has observations."""
+        """Whether the format exports timeline rows. False only for `FRAMES`, which exports the raw messages."""
         return self is not Format.FRAMES
 
 

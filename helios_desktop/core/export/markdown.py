@@ -52,7 +52,10 @@ def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
 
 
 def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
-    """Yield a line of the table for each group of rows, oldest first. A `zone` of None is local time."""
+    """Yield the reader's timeline rows as lines of a Markdown table, oldest first, without the header.
+
+    Repeated rows share a line. Each line ends with a newline. A `zone` of None is local time.
+    """
     rows = (replace(row, nodes=subjects_of(row, event)) for row, event in reader.rows())
     while some := list(islice(rows, _GROUPED_AT_ONCE)):
         yield from (markdown_line(group.row, zone) for group in reversed(group_repeats(some, zone)))

@@ -8,7 +8,9 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 
 
 class Job:
-    """Reports the progress. Each method raises `ExportCancelled` if the job was cancelled.
+    """Lets an export report its progress and notice a cancellation. The export calls `update` or `step` regularly.
+
+    Each method raises `ExportCancelled` if the job was cancelled.
 
     Args:
         progress: Called with the share that is done, from 0 to 1. The share never decreases.

@@ -91,11 +91,14 @@ def checked_curves(span: Range, source: str) -> list[Curves]:
 
 
 def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked | None:
-    """Return what was checked; None if there was an incident, or no member is known.
+    """Return the report section that lists what was and was not checked in a time range without incidents.
 
     Args:
-        summary: The time range.
+        summary: The summary of the report's time range.
         curves: The result of `checked_curves`, after `RecordedRange.fill`.
+
+    Returns:
+        None if there was an incident, or no member is known.
     """
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None

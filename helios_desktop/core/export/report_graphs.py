@@ -198,11 +198,14 @@ class Curve:
         np.maximum.at(self.high, columns, values)
 
     def end_line(self) -> None:
-        """Begin a new line with the next sample."""
+        """Break the curve, so that the next sample is not connected to the previous sample."""
         self._last_s = -math.inf
 
     def extremes(self) -> Samples:
-        """Return the minimum and the maximum of each column, at the time of its middle."""
+        """Return two samples for each time slice in `columns`: its minimum, then its maximum.
+
+        Both samples have the time of the middle of the slice, in seconds since the epoch.
+        """
         at = np.array(self.columns)
         times_s = self._span[0] / NS + (at + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[at].ravel(), np.empty(0))
@@ -378,7 +381,12 @@ def graph(
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
-    """Move labels apart: return the ascending `positions` at least `gap` apart and at most 100, all in percent."""
+    """Return new positions for labels, in the same order, so that the labels do not overlap.
+
+    Args:
+        positions: The preferred positions in ascending order, in percent. No result exceeds 100.
+        gap: The minimum distance between adjacent labels, in percent.
+    """
     moved = list(accumulate(positions, lambda before, position: max(position, before + gap)))
     return [round(min(position, 100 - gap * (len(moved) - 1 - number)), 2) for number, position in enumerate(moved)]
 
@@ -387,15 +395,16 @@ def spread(positions: Sequence[float], gap: float) -> list[float]:
 
 
 class Chart(NamedTuple):
-    """Lanes and graphs on one time axis.
+    """The data for a chart in the HTML report: lanes and graphs on one time axis.
 
     Attributes:
-        lanes: The name and the bars of each lane.
+        lanes: (name, bars) rows that show states over time: one per member, and possibly one for "No writes".
         more_lanes: The number of members left out beyond `MAX_LANES`.
         graphs: The graphs that have data.
         shades: The outages and the times without data.
         ticks: The labels of the time axis.
-        marks: For each numbered moment, its position and the position of its number, in percent.
+        marks: For each entry of the incident's timeline, the positions of its time and of its number label,
+            in percent of the time axis.
     """
 
     lanes: Sequence[tuple[str, Sequence[Bar]]]

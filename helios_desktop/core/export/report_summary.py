@@ -68,7 +68,7 @@ class ReportedIncident(NamedTuple):
 
     @property
     def is_disturbance(self) -> bool:
-        """Whether the incident disturbed the cluster, unlike a certificate that expires, for example."""
+        """Whether any fault of the incident is not a mere `Scope.CONDITION`, such as an expiring certificate."""
         causes = (fault.cause for fault in self.incident.faults)
         return any(cause not in RULES or RULES[cause].scope is not Scope.CONDITION for cause in causes)
 

@@ -377,7 +377,11 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return `range_graphs`, `standard_graphs` and `measured_graphs` as one list, given the keys of all series."""
+    """Return the graphs of latency without percentiles, the built-in graphs, and the graphs that rules declare.
+
+    Args:
+        keys: The keys of all known series. Only the built-in graphs are returned without a matching series.
+    """
     return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
 
 

@@ -96,7 +96,7 @@ class VisibleData(NamedTuple):
 
     @property
     def end_s(self) -> float:
-        """The end of what is visible and has happened, in seconds since the epoch."""
+        """The end of the visible time range, or `now_ns` if that is earlier, in seconds since the epoch."""
         return min(self.now_ns, self.scale.until_ns) / NS
 
 
@@ -214,11 +214,11 @@ class GraphRow:
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def read(self, pointed_ns: int | None) -> None:
-        """Set `reading` and `current` for a position of the pointer.
+        """Compute the graph's summary value (`reading`) and each line's value (`current`) at the mouse pointer.
 
         Args:
-            pointed_ns: The time under the pointer, in epoch nanoseconds. With None, the reading is the extreme of
-                `data.focus_s` if that range is set, or else the latest value.
+            pointed_ns: The time under the pointer, in epoch nanoseconds. None uses the latest values, except that
+                `reading` is the result of `extreme` if an incident or a time range is selected.
         """
         if pointed_ns is None:
             self._points = {line.line.name: line.last for line in self.lines if not line.has_ended}
@@ -262,8 +262,9 @@ class GraphRow:
         """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
 
         Args:
-            line: The line of one of `all_lines`.
-            is_peak: Return the highest visible sample instead of the sample behind `current`.
+            line: The `line` attribute of an item of `all_lines`.
+            is_peak: True selects the highest visible sample. False selects the sample at the pointer, or at
+                the end of the range if there is no pointer.
         """
         if not is_peak:
             return self._points.get(line.name)
@@ -281,7 +282,7 @@ class GraphRow:
 
     @property
     def text(self) -> str:
-        """The reading, for screen readers."""
+        """The graph's title, `reading` and any `placeholder` as one string, for screen readers."""
         first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
         return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
 
@@ -320,11 +321,13 @@ class GraphRow:
         return median(evenly_spread(usual)) if len(usual) else math.nan
 
     def gaps(self, bands: Sequence[SpanS]) -> Iterator[SpanS]:
-        """Yield start and end of each visible time without data, in seconds since the epoch.
+        """Yield (start, end) of each unexplained gap in the visible data, in seconds since the epoch.
+
+        Gaps during which the graph's subscription was turned off are skipped.
 
         Args:
-            bands: Start and end of the bands, in the same unit. Gaps that a band or a subscription explains are
-                skipped.
+            bands: (start, end) of the periods that are already hatched (see `Band`), in the same unit. Gaps within
+                these periods are skipped too.
         """
         scale, end_s = self.data.scale, self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
@@ -475,12 +478,15 @@ def whose_text(name: str, values: Sequence[float]) -> str:
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:
-    """Return the times in which a topic was turned off. Only a time in the last period can have no end.
+    """Return the visible intervals in which the monitor was not subscribed to `topic`.
+
+    An interval that is still open in the last period has `until_ns=None`. In an earlier period, an open interval
+    ends with that period.
 
     Args:
-        periods: The data, oldest first.
-        topic: The subscription.
-        scale: The visible range. The returned times overlap it, but are not clipped to it.
+        periods: The graph's data, oldest first.
+        topic: The topic to check.
+        scale: The visible range. The intervals overlap it, but are not clipped to it.
     """
     found: dict[int, Gap] = {}
     for period in periods:

@@ -9,7 +9,7 @@ from helios_desktop.core.model.incident import Incident
 
 
 class SeriesSource(Protocol):
-    """A `SeriesStore`, or a copy of its samples."""
+    """Read-only access to time series by key, as offered by a `SeriesStore` or by a copy of its samples."""
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""

@@ -149,13 +149,19 @@ class AxisRange(NamedTuple):
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 
     def shares(self, values: Floats) -> Floats:
-        """Return the heights of values, from 0 at the bottom to 1 at the top."""
+        """Convert values to fractions of the axis height: 0 for `low` (the bottom) and 1 for `top`.
+
+        The results are not clamped, except that a log scale returns 0 for values below `low`.
+        """
         if self.is_log:
             return np.log(np.maximum(values, self.low) / self.low) / math.log(self.top / self.low)
         return (values - self.low) / (self.top - self.low)
 
     def share(self, value: float) -> float:
-        """Return the height of a value, from 0 at the bottom to 1 at the top."""
+        """Return the height of a value on the axis: 0 for `low`, and 1 for `top`.
+
+        The result is not clamped, except that a log scale gives 0 for values below `low`.
+        """
         return float(self.shares(np.array([value]))[0])
 
     def value(self, share: float) -> float:

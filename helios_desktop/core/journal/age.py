@@ -34,8 +34,10 @@ class RunPart(NamedTuple):
 def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
     """Return estimates of the current time, in nanoseconds since the epoch.
 
+    Measure the age of recorded data from the lowest estimate, so that a clock that jumps ahead does not expire it.
+
     Args:
-        spans: The spans in the order of their recording.
+        spans: The recorded periods, in the order in which they were recorded.
         now_ns: The time by the system's clock, in epoch nanoseconds. It may be wrong.
 
     Returns:

@@ -101,12 +101,12 @@ class JournalAppender:
 
     @property
     def status(self) -> RecordingStatus:
-        """What is on the disk. It is a new object after each change."""
+        """How far the journal is written, and any problem with writing. Each change creates a new object."""
         return self._writer_thread.status
 
     @property
     def lost(self) -> int:
-        """How many observations were dropped."""
+        """How many observations were not recorded, because the queue dropped them or writing failed unexpectedly."""
         return self._queue.lost + self._writer_thread.lost
 
     @property

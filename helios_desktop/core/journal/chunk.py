@@ -94,7 +94,7 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
     periodic: Periodic | None = None
 
     def observation(self) -> Observation:
-        """Return the observation."""
+        """Convert this stored line to an `Observation`."""
         return Observation(self.observer, self.epoch, self.received_ns, self.kind, self.text, self.source, self.status)
 
 

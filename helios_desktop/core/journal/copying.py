@@ -68,7 +68,7 @@ class TimeSlice:
 
     @property
     def observations(self) -> int:
-        """The maximum number of observations: some numbers can be missing."""
+        """An upper bound on the number of observations in the slice, since sequence numbers can have gaps."""
         return self.last_seq - self.first_seq + 1
 
     @property
@@ -78,7 +78,10 @@ class TimeSlice:
 
 
 def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
-    """Return the slice of each run that was received in the time range, in order. Runs without any are left out."""
+    """Return one slice per monitoring run, which covers the run's observations received in `within`.
+
+    The slices are in the order of the runs. Runs without an observation in that range are left out.
+    """
     runs = reader.runs()
     ends = [(run, following.first_seq - 1) for run, following in pairwise(runs)]
     if runs:
@@ -115,7 +118,12 @@ def _time_slice(
 
 
 def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
-    """Split a slice at the holes that retention left. Each part except the first begins at a checkpoint."""
+    """Split a slice of the journal `reader` wherever retention has deleted observations.
+
+    Returns:
+        The parts, oldest first. Each part except the first begins at a checkpoint, so missing observations
+        without a checkpoint at their end cause no split.
+    """
     run, first, last = time_slice.run, time_slice.first_seq, time_slice.last_seq
     with reader.snapshot():
         states = _checkpoint_numbers(reader, run, last)

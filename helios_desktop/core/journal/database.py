@@ -243,7 +243,12 @@ def select_integers(connection: sqlite3.Connection, select: str, width: int, *va
 
 
 def check_cancelled() -> None:
-    """Raise `sqlite3.OperationalError`, as an interrupted statement does, if the current job was cancelled."""
+    """Stop the current job if it was cancelled. Call this regularly in long loops over a recording.
+
+    Raises:
+        sqlite3.OperationalError: The callback in the context variable `is_cancelled` returned True. The
+            code is `SQLITE_INTERRUPT`, as for an interrupted statement.
+    """
     if is_cancelled.get()():
         error = sqlite3.OperationalError("interrupted")
         error.sqlite_errorcode = sqlite3.SQLITE_INTERRUPT

@@ -140,7 +140,10 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
 
 def is_periodic(event: Event) -> bool:
-    """Return whether an event is a plain message of `PERIODIC_TYPES`, which is not stored in the table `event`."""
+    """Return whether an event has one of the `PERIODIC_TYPES`, and can be decoded again from its frame alone.
+
+    The journal does not store such events in the table `event`. `plain_event` restores them.
+    """
     return event.type in PERIODIC_TYPES and _is_plain(event)
 
 
@@ -152,7 +155,15 @@ def _is_plain(event: Event) -> bool:
 
 
 def plain_event(observation: Observation, node: str) -> Event:
-    """Decode a frame into an event about `node`, without inferring anything. An invalid frame is `malformed`."""
+    """Decode a received message into an event, without using the cluster's state.
+
+    Args:
+        observation: The message, with its time of arrival and its observer.
+        node: The ID of the node that the event is about.
+
+    Returns:
+        An event with the message's type, or with the type "malformed" if the message is invalid.
+    """
     message = read_frame(observation.text)
     event_type = "malformed" if isinstance(message.body, Malformed) else message.type
     at_ns, observer = observation.received_ns, observation.observer
@@ -160,7 +171,12 @@ def plain_event(observation: Observation, node: str) -> Event:
 
 
 def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[StoredEvent]:
-    """Yield the periodic messages of a chunk, oldest first."""
+    """Yield a `StoredEvent` for each periodic message in a chunk, oldest first.
+
+    Args:
+        lines: All lines of the chunk, from `JournalReader.lines(header)`.
+        header: The chunk's header, from which the events are numbered.
+    """
     for seq, first_event, line in numbered(lines, header):
         if line.periodic is not None:
             offset, event_type, node = line.periodic

@@ -105,7 +105,7 @@ def read_manifest(reader: JournalReader) -> Manifest:
 
 
 def compute_manifest(reader: JournalReader) -> Manifest:
-    """Compute the manifest from the tables."""
+    """Read a journal's or recording's current summary, such as its cluster, time range, counts and gaps."""
     meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
     return Manifest(
         VERSION,
@@ -138,7 +138,11 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
 
 
 def decode_manifest(stored: str) -> Manifest | None:
-    """Return a stored manifest, None if it is invalid or in a format of a later version."""
+    """Decode a manifest; return None if it is invalid or in the format of a later version.
+
+    Args:
+        stored: The text under the key `MANIFEST` in `JournalReader.meta`.
+    """
     try:
         return _decode(stored)
     except msgspec.MsgspecError:

@@ -142,7 +142,10 @@ class JournalReader:
 
     @contextmanager
     def snapshot(self) -> Iterator[None]:
-        """Within this context, the reader sees the file as it is now. Meanwhile a journal's log cannot be truncated."""
+        """Hold a read transaction, so that all queries in the `with` block see the same data. Calls can be nested.
+
+        SQLite cannot truncate the journal's write-ahead log until the block ends.
+        """
         is_outermost = not self._connection.in_transaction
         try:
             if is_outermost:
@@ -195,7 +198,10 @@ class JournalReader:
         return self._last_read[1]
 
     def periodic_counts(self, chunk: ChunkHeader) -> PeriodicCounts:
-        """Count a chunk's periodic messages by gateway and type. Call it within the header's `snapshot`."""
+        """Return the number of periodic messages in a chunk, as `{gateway: {message type: count}}`.
+
+        Call this in the same `with reader.snapshot()` block in which `chunk` was read.
+        """
         return decode_counts(self._column("periodic", chunk))
 
     def _column(self, name: str, chunk: ChunkHeader) -> Any:
@@ -339,7 +345,7 @@ class JournalReader:
         return dict(self._connection.execute("SELECT key, value FROM meta").fetchall())
 
     def runs(self) -> list[RunRow]:
-        """Return the runs, oldest first."""
+        """Return the file's runs, oldest first. A run is one uninterrupted session of recording."""
         columns = "id, started_ns, ended_ns, first_seq, first_event, program, fold, clock_change_ns"
         rows = self._connection.execute(f"SELECT {columns} FROM run ORDER BY first_seq").fetchall()  # noqa: S608 - our own names
         return [

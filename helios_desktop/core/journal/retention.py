@@ -98,7 +98,10 @@ def free_bytes(folder: Path) -> int:
 
 
 class Retention:
-    """Deletes the oldest data in small steps. All calls belong to the thread that owns the connection.
+    """Keeps a journal within its limits on age, size and free disk space by deleting the oldest data.
+
+    Call `step` regularly, `check_free_space` before writing, and `close` when recording ends. Make all calls in
+    the thread that owns the journal's SQLite connection.
 
     Args:
         path: The journal.
@@ -240,7 +243,11 @@ def _deletable_beside(path: Path) -> list[int]:
 
 
 def read_segments(connection: sqlite3.Connection) -> list[Segment]:
-    """Return all segments that still have rows, oldest first."""
+    """Return the segments that still have rows in the journal database `connection`, oldest first.
+
+    A segment is the unit of deletion: the observations from one checkpoint or start of a run to the next.
+    The observations after the last such boundary are not included.
+    """
     # One row as JSON: for each row, a thread would wait for the interpreter lock.
     boundaries = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])
     notes = _notes(connection.execute(_NOTES).fetchone()[0])

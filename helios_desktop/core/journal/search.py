@@ -93,9 +93,14 @@ class SearchPage:
 
 
 class Search:
-    """A filter applied to the events that the file has when the search is created.
+    """Finds the events of a journal or recording that match a filter. Events that are added later are ignored.
 
-    Raises `PatternError` if the pattern is invalid, and in each call if it takes too long on a row.
+    Get pages of event numbers with `older` and `newer`. For all matches, use `events`, `count` or
+    `observations` within `reader.snapshot()`.
+
+    Raises:
+        PatternError: The filter's regular expression is invalid. The methods also raise this error if the
+            expression takes too long on a row.
     """
 
     def __init__(self, reader: JournalReader, event_filter: EventFilter) -> None:
@@ -149,10 +154,11 @@ class Search:
             yield [event for stored in batch if (event := stored.event()) is not None]
 
     def count(self) -> Iterator[RecordingCounts]:
-        """Count the matching events by type.
+        """Count the matching events by type. Iterate to the end: the last item is the result.
 
         Yields:
-            Any number of subtotals without times, then the total with its time range. All share one growing `by_type`.
+            Zero or more running totals whose `first_ns` and `last_ns` are None, then the final counts. All items
+            share one `by_type` mapping, which is updated in place.
         """
         by_type: Counter[str] = Counter()
         if self._finder.is_empty and self._filter.nodes is None and not self._filter.hidden_nodes:
@@ -282,17 +288,20 @@ def event_heads(
     text: str = "",
     exempt_types: Callable[[Sequence[str]], Sequence[str]] = lambda _phrase: (),
 ) -> Iterator[EventHead]:
-    """List the notable events that may have some words, without reading their texts.
+    """Find the candidates for a text search in the table `event`, using the full-text index.
+
+    The events' texts are not read. Some candidates may not match, so the caller must check them.
 
     Args:
         reader: The journal or recording.
         first: The lowest event number.
         end: The number after the highest event number.
-        text: The searched words; "" for all events.
-        exempt_types: Given the tokens of a word, returns the types that need not have the word in their stored texts.
+        text: The searched words, all of which are required; "" for all events.
+        exempt_types: Given the tokens of a searched word, returns the event types that count as having
+            that word, whatever their stored text is.
 
     Yields:
-        (at_ns, number, type, is_derived, node, observer) for each event.
+        (at_ns, number, type, is_derived, node, observer) for each event, in no guaranteed order.
     """
     where, values = "id >= ? AND id < ?", list[object]((first, end))
     for phrase in phrases(text):
@@ -332,7 +341,11 @@ def latest_incidents(reader: JournalReader, where: str, *values: object) -> Iter
 
 
 def events_with_words(reader: JournalReader, text: str) -> list[int]:
-    """Return the numbers of the notable events whose stored texts have the words of `text`; none if it has no words."""
+    """Search the full-text index, and return the numbers of the events that match all `phrases` of `text`.
+
+    The index covers an event's summary, type, node, observer and raw message. Periodic messages are not indexed.
+    The list is empty if `text` has no words.
+    """
     query = _full_text_query(text)
     rows = reader.select("SELECT rowid FROM event_text(?)", query) if query else []
     return [number for (number,) in check_types(list[tuple[int]], rows)]

@@ -119,7 +119,7 @@ class Writer:
 
     @property
     def last_event(self) -> int:
-        """The number of the last event. The next one must be greater."""
+        """The highest event number used so far, even if deleted; 0 for none. New events need higher numbers."""
         return self._last_event
 
     def begin_run(

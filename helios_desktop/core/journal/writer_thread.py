@@ -109,7 +109,11 @@ class WriteQueue:
 
     @property
     def put_bytes(self) -> int:
-        """The total size of all observations and checkpoints ever counted towards `max_bytes`. It never decreases."""
+        """A running total of the estimated bytes that `put` and `put_checkpoint` have queued.
+
+        This is not the current size of the queue: written items still count. Dropped observations never count.
+        Subtract two readings to get the amount that was queued between them.
+        """
         return self._put_bytes
 
     @property
@@ -254,7 +258,7 @@ class RunInfo:
     Attributes:
         started_ns: The start, in nanoseconds since the epoch.
         program: The version of this program.
-        fold: The version of the fold that derives the events.
+        fold: `FOLD_VERSION`, the version of the logic that derives the state and the events from observations.
         about: Facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line).
     """
 
@@ -313,7 +317,12 @@ class WriterThread:
         self._last_seq = 0
 
     def run(self, opened: Callable[[Opening], None]) -> None:
-        """Open the file, report the result to `opened`, and write until `stop`, unless another process records."""
+        """Open the journal, and write the queued items until `stop`. This blocks, so use it as a thread's target.
+
+        Args:
+            opened: Called once, in that thread, with the result of the first attempt to open the journal. After
+                `Opening.BUSY` (another process is recording), this method returns at once.
+        """
         try:
             how = self._open_first()
             opened(how)

@@ -130,9 +130,9 @@ def types_worded_with(phrase: Sequence[str]) -> list[str]:
 
 
 def change_sentence(event: Event) -> tuple[str, str]:
-    """Return `change_text` for the event's own subject, such as `("node1 became leader,", "term 5")`.
+    """Describe an event as (main text, detail), such as `("node1 became leader,", "term 5")`.
 
-    If the second part is "", the first part is made a sentence with a full stop.
+    The subject is `subject_of(event)`. If the detail is "", the main text ends with a full stop.
     """
     subject = subject_of(event)
     what, more = change_text(event, subject)

@@ -443,7 +443,11 @@ def store_fact(fact: Fact) -> StoredFact:
 
 
 def restore_fact(stored: StoredFact) -> Fact:
-    """Return the stored body. Raises `msgspec.MsgspecError` if it is damaged or unknown to this version."""
+    """Decode an event's body that `store_fact` has encoded.
+
+    Raises:
+        msgspec.MsgspecError: The JSON is damaged, or the body's type is unknown to this version.
+    """
     known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")

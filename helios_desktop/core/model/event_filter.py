@@ -101,7 +101,10 @@ def tokens(text: str) -> list[str]:
 
 
 def phrases(text: str) -> Phrases:
-    """Return the tokens of each word of a search. `localhost:80` is one word with two tokens."""
+    """Split a search text at whitespace, and return one tuple of `tokens` per word that has any.
+
+    For example, `Leader localhost:80` becomes `(("leader",), ("localhost", "80"))`.
+    """
     return tuple(found for word in text.split() if (found := tuple(tokens(word))))
 
 
@@ -126,7 +129,10 @@ def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
 
 
 def spaced_tokens(text: str) -> str:
-    """Return the tokens of a text, each between spaces, so that a phrase can be found as a substring."""
+    """Return the lower-case words of a text, each between spaces, so that a phrase can be found as a substring.
+
+    For example, `"Leader lost!"` becomes `" leader lost "`.
+    """
     return f" {' '.join(tokens(text))} "
 
 
@@ -139,7 +145,13 @@ class PatternError(Exception):
 
 
 class TextMatcher:
-    """Searches for the text and the pattern of a filter. Raises `PatternError` if the pattern is invalid."""
+    """Tests rows against a filter's `text`, `hidden_text` and `pattern`. Call `matches` for each row.
+
+    The filter's other conditions are ignored.
+
+    Raises:
+        PatternError: The pattern is not a valid regular expression.
+    """
 
     def __init__(self, event_filter: EventFilter) -> None:
         self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(event_filter.text))

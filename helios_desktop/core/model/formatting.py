@@ -39,7 +39,10 @@ def with_unit(number: str | int, unit: str) -> str:
 
 
 def split_unit(text: str) -> tuple[str, str]:
-    """Return the number and the unit of a formatted amount. The unit is "" if it has none."""
+    """Split a formatted amount such as `80 ms` at its last no-break space into ("80", "ms").
+
+    Without a unit, the result is (`text`, ""). An ordinary space does not split the text.
+    """
     number, _space, unit = text.rpartition(NO_BREAK_SPACE)
     return (number, unit) if number and not unit.isdigit() else (text, "")
 
@@ -71,7 +74,7 @@ def amount_text(amount: float | None, unit: str = "") -> str:
 
 
 def short_count_text(count: float) -> str:
-    """Return a number with three digits, if there is no room for all: `12.3 G`."""
+    """Abbreviate a number to at most three significant digits and an SI prefix, such as `12.3 G`."""
     return _scaled_text(count, ("", "k", "M", "G", "T", "P", "E"))
 
 
@@ -150,7 +153,7 @@ def age_text(duration_ns: float) -> str:
 
 
 def rough_age_text(duration_ns: float) -> str:
-    """Return `age_text` in one unit: `10 min` instead of `10 min 4 s`, which would be movement without information."""
+    """Return a duration in its largest unit only, rounded down: `10 min` instead of `10 min 4 s`."""
     return age_text(duration_ns).partition(" ")[0]
 
 

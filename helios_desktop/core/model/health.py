@@ -119,7 +119,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def is_lost(self) -> bool:
-        """Whether the member takes no part in the cluster."""
+        """Whether the member's `reachability` is PARTITIONED or UNREACHABLE."""
         return self.reachability in LOST
 
     @property

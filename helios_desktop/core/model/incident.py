@@ -68,7 +68,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_certain(self) -> bool:
-        """Whether the whole cluster was without writes for some time. Otherwise that is only possible."""
+        """Whether it is proved that the whole cluster could not write for some time; False if it is only possible."""
         return self.is_proved and (self.shortest_ns > 0 or self.is_lasting)
 
     @property
@@ -92,7 +92,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def shortest_ns(self) -> int:
-        """How long it lasted at least."""
+        """The outage's minimum duration: from its latest possible start to `lasted_ns`, and never negative."""
         return max(0, self.lasted_ns - self.began_ns[1])
 
     @property
@@ -153,7 +153,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def effect(self) -> str:
-        """What it meant for writes, such as `writes were stopped`."""
+        """The outage's effect on writes, as a clause such as `writes were stopped` or `writes may have paused`."""
         if not self.is_proved:
             return "the observed members could not write"
         if self.is_lasting:
@@ -167,7 +167,11 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def leaderless_effect(self) -> str:
-        """The phrase for what logs prove, such as `there was no leader`. Writes can have been stopped for longer."""
+        """`there was no leader`, or `the observed members had no leader` unless `is_proved`.
+
+        Use it for an outage known from logs: they only show the time without a leader, and writes may have been
+        stopped for longer.
+        """
         return f"{'there was' if self.is_proved else 'the observed members had'} no leader"
 
 
@@ -231,6 +235,11 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     Points in time are in nanoseconds since the epoch.
 
     Attributes:
+        is_probable: The cause is uncertain, because another cause would look the same.
+        is_begin_seen: False if the monitor missed the start, so the trouble may have begun earlier.
+        is_end_seen: False if the monitor missed the end, so the trouble may have lasted longer.
+        ending: Why the trouble ended; meaningless while the span is open.
+        was_leader: The member was the leader just before the trouble began.
         detail: What the rule measured, in a few words; "" if nothing.
         value: The number in `detail`, whose unit depends on the rule; None if there is none.
     """
@@ -410,7 +419,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def main(self) -> Fault:
-        """The fault that matters most."""
+        """The most important fault, as ranked by `Fault.weight`."""
         return max(self.faults, key=lambda fault: fault.weight)
 
     @property
@@ -450,7 +459,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def is_begin_seen(self) -> bool:
-        """False if `since_ns` is only when the trouble was first seen."""
+        """Whether the start of the first fault was observed. If not, the incident may have begun before `since_ns`."""
         return self.faults[0].is_begin_seen
 
     @property
@@ -481,7 +490,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def outage(self) -> Outage | None:
-        """The outage that lasts, or else the longest."""
+        """The outage that has not ended, or else the worst by `Outage.weight`; None if there was no outage."""
         return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
     @property
@@ -539,7 +548,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def writes_text(self) -> str:
-        """What happened to writes apart from `outages`, as a sentence; "" if that is unknown."""
+        """The incident's effect on writes, as a sentence for the user.
+
+        Examples are `Writes were slow.` and `Writes continued.` The text does not describe the periods in `outages`,
+        and is "" if nothing else is known.
+        """
         if self.saw_outage and not self.outages:
             return "Writes were stopped for part of the time."
         if self.slow_s >= NOTICEABLE_S:
@@ -549,7 +562,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def sentence(self) -> str:
-        """`text` as a sentence."""
+        """The summary from `text()` with a full stop, capitalised unless it begins with the name of a member."""
         return as_sentence(self.text(), *self.nodes)
 
     def summary(self, _event_type: str) -> str:

@@ -24,7 +24,7 @@ _encoder = msgspec.json.Encoder()
 
 
 def encode(value: Any) -> bytes:
-    """Return any type of the protocol as JSON on one line."""
+    """Encode a message struct, or any other value that msgspec supports, as UTF-8 JSON on one line."""
     return _encoder.encode(value)
 
 

@@ -42,7 +42,10 @@ Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
 
 class Body(Struct, frozen=True, gc=False):
-    """The `data` of a message. Recordings contain the names of the subclasses."""
+    """The base class for the decoded `data` of a message. Subclasses implement `summary` and `record`.
+
+    Do not rename a subclass: recordings contain the class names.
+    """
 
     def summary(self, _event_type: str) -> str:
         """Return one line of English for the timeline. The argument is `Event.type`, which most bodies ignore."""
@@ -782,6 +785,7 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         error: The text to show; "" if there is none.
+        message: An alternative field for the text. `error_of` copies it to `error` if that is empty.
         lost: Only from the demo gateway: how many messages the gateway dropped.
         node_stopped: Only from the demo gateway: the error replaces a status, because the node's process has ended.
     """

@@ -36,7 +36,7 @@ HELIOS_SOURCE: Final = "helios"
 
 
 class Kind(StrEnum):
-    """What the text of an observation is."""
+    """The type of an observation, which determines what its `text` contains."""
 
     FRAME = "frame"  # a text frame from the gateway
     SENT = "sent"  # a text frame that we sent: a ping, a subscribe. If we poll: how often we do so from now on

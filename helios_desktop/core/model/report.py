@@ -372,7 +372,10 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_at_file_limit(self) -> bool:
-        """Whether the member has no files left for new clients. Connected clients go on."""
+        """Whether the member has at most `RESERVED_FILES` free file descriptors; False if that is unknown.
+
+        The member then accepts no new clients, but still serves connected clients.
+        """
         return self.open_files is not None and 0 < (self.max_open_files or 0) <= self.open_files + RESERVED_FILES
 
 

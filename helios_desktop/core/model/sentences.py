@@ -26,7 +26,7 @@ def name_order(name: str) -> tuple[str, str]:
 
 
 def sorted_names(names: Iterable[str]) -> list[str]:
-    """Return names in the order of `name_order`."""
+    """Return the names in natural order, so that `node10` comes after `node9`."""
     return sorted(names, key=name_order)
 
 

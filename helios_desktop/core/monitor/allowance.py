@@ -50,14 +50,17 @@ class Allowance:
 
     @property
     def pause_s(self) -> float:
-        """How long to spend nothing after exceeding the allowance, so that the average fits: at least a minute."""
+        """How many seconds to pause after exceeding the limit, so that the average rate stays within the limit.
+
+        For example, spending three times `per_minute` in one window gives 180. The minimum is 60.
+        """
         return max(1.0, self._spent / self.per_minute) * MINUTE_NS / NS
 
 
 def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
-    """Return what observations and their events add to a journal before compression, by the observer that causes it.
+    """Estimate the uncompressed bytes that observations and their events add to a journal, by observer name.
 
-    The events of a tick are caused by the observers of their evidence.
+    The events of the monitor's own ticks are charged to the observers whose messages they contain as evidence.
     """
     sizes: dict[str, int] = defaultdict(int)
     for recorded in applied:

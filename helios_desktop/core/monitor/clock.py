@@ -67,7 +67,9 @@ def _field(name: str, value: Any, by_ns: int) -> Any:
 
 
 class Clock:
-    """This machine's time, derived from a clock that is never set, so that it jumps only when a monitor decides so.
+    """A monitor's clock: a steady clock plus an offset, `shift_ns`.
+
+    Setting the system's time does not affect `now_ns`. It jumps only if the monitor changes `shift_ns`.
 
     Args:
         steady_ns: Returns epoch nanoseconds, and never jumps; see `make_clock`.
@@ -88,7 +90,10 @@ class Clock:
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:
-        """Convert the times of an observation from the steady clock to this machine's clock."""
+        """Return the observation with `shift_ns` added to its times, which must come from `steady_ns`.
+
+        A shifted `received_ns` is at least `min_time_ns`. Times inside a server's message are not changed.
+        """
         if not self.shift_ns:
             return observation
         at_ns = max(observation.received_ns + self.shift_ns, self.min_time_ns)

@@ -40,7 +40,11 @@ def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
 
 
 async def release_logins_later(logins: AsyncExitStack) -> None:
-    """Wait 15 s, so that a monitor can find all members, then close the stack that holds `keep_logins`."""
+    """Keep SSH logins open for another 15 s, so that a new monitor can reuse them. Run it as a background task.
+
+    Args:
+        logins: A stack that has entered `keep_logins`. It is closed after the wait, or if the wait is cancelled.
+    """
     async with logins:
         await asyncio.sleep(_HANDOVER_S)
 
@@ -89,7 +93,10 @@ class ClusterCheck:
 
     @property
     def is_worth_watching(self) -> bool:
-        """Whether a server works, or every failure may end without a change to this machine's settings."""
+        """Whether to monitor the cluster: at least one server works, or retrying could overcome all the failures.
+
+        False if no server works and a failure needs action from the user, or if there are no results yet.
+        """
         return bool(self.working) or (bool(self.failures) and all(map(_may_recover, self.failures.values())))
 
     def add(self, address: Address, result: CheckResult) -> None:

@@ -40,7 +40,13 @@ _log = logging.getLogger(__name__)
 
 
 class FeedOwner(Protocol):
-    """What a feed needs of its `Monitor`."""
+    """The interface of `Monitor` that is used by a feed, the object that supplies the monitor's observations.
+
+    Attributes:
+        clock: The monitor's clock.
+        feed: The active feed: a `DirectFeed` for the monitor's own sessions, or a `RelayedFeed` for the
+            observations that a gateway passes on.
+    """
 
     clock: Clock
     feed: "Feed"
@@ -72,11 +78,20 @@ class FeedOwner(Protocol):
         """Replace the monitor's state and series with those from a relaying gateway's checkpoint, in a new run."""
 
     def fetch_missing_history(self) -> None:
-        """Start fetching what the relaying gateway recorded before its checkpoint, if that is due."""
+        """Start a background download of what the relaying gateway recorded before its last checkpoint.
+
+        Call it repeatedly: it does nothing until the new run is on the disk, and starts only one download per run.
+        """
 
 
 class DirectFeed:
-    """Applies what the monitor's own sessions observe, by this machine's clock."""
+    """Updates a monitor with the observations of its own connections, using this machine's clock.
+
+    Pass each observation to `on_observation`, and call `prepare_tick` before each tick.
+
+    Args:
+        owner: The monitor to update.
+    """
 
     is_cut_off = False
 
@@ -138,10 +153,16 @@ class DirectFeed:
 
 
 class RelayedFeed:
-    """Applies what a gateway observes, ticks included, by the gateway's clock. Each checkpoint begins a new feed.
+    """Updates a monitor with the observations and ticks that a gateway relays, using the gateway's clock.
+
+    Pass relayed messages to `on_relayed`, and local observations to `on_observation`. A relayed checkpoint replaces
+    the monitor's state and this feed.
+
+    Args:
+        owner: The monitor to update.
 
     Attributes:
-        is_cut_off: The connection to the gateway is lost. What happens here meanwhile is not recorded.
+        is_cut_off: The connection to the gateway is lost. Local observations are not recorded meanwhile.
     """
 
     def __init__(self, owner: FeedOwner) -> None:
@@ -196,7 +217,10 @@ class RelayedFeed:
             owner.fetch_missing_history()
 
     def prepare_tick(self) -> bool:
-        """Return whether the monitor must make its own ticks, because those of the gateway do not arrive."""
+        """Return whether the monitor must apply a `tick` observation itself. Call this whenever a tick is due.
+
+        The gateway normally supplies the ticks, so the result is True only while `is_cut_off`.
+        """
         return self.is_cut_off
 
 

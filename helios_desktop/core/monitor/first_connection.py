@@ -91,7 +91,10 @@ class ConnectionFailure:
 
 
 class FirstConnection:
-    """Decides whether a cluster can be watched: when any gateway has sent a valid status, or when all have failed once.
+    """Decides whether the initial connection to a cluster has succeeded or failed.
+
+    Call `update` after each observation, then read the attributes. The connection succeeds when any server sends a
+    valid status, and fails when all servers have failed once.
 
     An outage is no reason to give up if the servers are the members themselves, or if the cluster is a known one. A
     gateway is a service in front of the cluster: if a new address of one does not work, it is probably wrong.

@@ -46,7 +46,10 @@ class OpenCluster:
 
     @property
     def shown_config(self) -> ClusterConfig:
-        """The configuration with the name and the label to show, which a gateway may have added."""
+        """The monitor's configuration, or `config` while there is no monitor.
+
+        Use it for display, because it includes any cluster name and label that a gateway has reported.
+        """
         return self.config if self.monitor is None else self.monitor.config
 
     @property

@@ -47,7 +47,10 @@ class ClusterKey(NamedTuple):
 
 
 def key_of(config: ClusterConfig) -> ClusterKey:
-    """Return the key of a cluster that is open, or is about to be opened."""
+    """Return the key that identifies a cluster without connecting, from its saved ID and its addresses.
+
+    Use `ClusterKey.matches` to check whether two keys mean the same cluster.
+    """
     places = frozenset(address.place for address in config.addresses)
     # An address that was removed from a saved cluster may belong to another one by now.
     return ClusterKey(_owner(config.saved_id), places if config.saved_id else places | config.earlier_places)

@@ -11,10 +11,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 
 
 def remember_login_path(monitor: Monitor, saved_clusters: SavedClusters) -> None:
-    """Save the path of each successful login in the saved cluster that `monitor` watches, so that it is tried first.
+    """Add a listener to `monitor` that saves the URL path of a successful login, to try it first next time.
 
-    If the gateways have different paths, the first one stays. If the file cannot be written, the next login only
-    takes longer.
+    Call this once per monitor. Nothing is saved if the cluster is not in `saved_clusters`, or while its
+    gateways have different paths. A failure to write the file is ignored.
     """
     saved_id, known = monitor.config.saved_id, monitor.config.login_path
 

@@ -60,7 +60,7 @@ class SessionOwner(Protocol):
 
     @property
     def is_relayed(self) -> bool:
-        """Whether another process observes the cluster."""
+        """Whether the monitor gets its observations from another process that watches the cluster."""
 
 
 class MemberSessions:
@@ -137,7 +137,7 @@ class MemberSessions:
                     self._start_session(group, address.name, address, None)
 
     def start_no_more(self) -> None:
-        """Start no further session, because the task group ends."""
+        """Prevent new sessions; running sessions continue. Call this before their task group exits."""
         self._group = None
 
     def reconnect_to(self, node: str) -> None:

@@ -167,7 +167,7 @@ class Monitor:
 
     @property
     def state(self) -> ClusterState:
-        """Return the current state. It is replaced, so that it can be compared by identity."""
+        """The current, immutable state. Each change creates a new object, so `is` detects changes."""
         return self._projection.state
 
     @property
@@ -369,10 +369,12 @@ class Monitor:
         self.feed.on_relayed(message)
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Show that nothing is known about the cluster at present. A later `run` only ticks, and does not connect.
+        """Mark every connection as failed, for a monitor that cannot watch its cluster at present.
+
+        A later `run` only advances the time, and does not connect.
 
         Args:
-            name: The observer to show if the state has none yet.
+            name: The `ObserverState.name` under which the failure is shown if the state has no observer yet.
             change: The connection failure, which is applied to every observer.
         """
         self.feed = RelayedFeed(self)

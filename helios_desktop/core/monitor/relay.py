@@ -52,7 +52,11 @@ class NamedCheckpoint(Checkpoint):
     colour: Colour = ""
 
     def applied_to(self, config: ClusterConfig) -> ClusterConfig:
-        """Return the client's configuration with this name and label, unless the user has chosen others."""
+        """Return `config` with this checkpoint's cluster name, environment label and colour as defaults.
+
+        The name replaces only a name that was derived from the addresses. The label and the colour apply only if
+        `config.environment` is empty.
+        """
         if self.name and config.name == short_name(config.addresses):
             config = replace(config, name=safe_name(self.name))
         if not config.environment:

@@ -63,9 +63,10 @@ _SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: Non
 
 
 class Opener:
-    """Opens recordings, and never changes them.
+    """Opens recordings for replay, and never changes them.
 
-    A copy is rebuilt from the observations on request, or if another part of the recording is damaged.
+    If a recording is damaged, or `open` is called with `reanalyzes`, a copy is rebuilt from the recording's
+    observations and opened instead.
 
     Args:
         folder: A temporary folder for such copies. The caller deletes it.
@@ -137,7 +138,7 @@ class Opener:
 
 
 def version_remark(reader: JournalReader) -> str:
-    """Return what the user should know if another version has derived some of the events; otherwise ""."""
+    """Return a notice for the user if any part was recorded with another `FOLD_VERSION`; otherwise ""."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     return "" if not others else _LATER if max(others) > FOLD_VERSION else _EARLIER
 

@@ -38,7 +38,10 @@ def read_incident_rows(path: Path, wanted: EventFilter, limit: int, *, is_latest
 
 
 def read_final_rows(reader: JournalReader, events: Iterable[Event]) -> list[IncidentRow]:
-    """Return the final rows of incidents that `events` do not resolve, from the last state of their runs.
+    """Return a row for each incident in `events` that was still open when its monitoring run ended.
+
+    The rows come from the run's last state, so they can be newer than the incident's last event. Pass them to
+    `incident_rows` as `later`.
 
     Args:
         reader: The open recording.

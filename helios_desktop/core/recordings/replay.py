@@ -108,7 +108,7 @@ class Replay:
 
     @property
     def recording_path(self) -> Path:
-        """Return the recording."""
+        """The path of the recording or journal that is replayed."""
         return self._reader.path
 
     @property

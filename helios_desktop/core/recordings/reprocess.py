@@ -43,7 +43,10 @@ class SliceStart:
     samples: bytes
 
     def projection(self) -> ClusterProjection:
-        """Return a projection that continues from this state, with empty graphs."""
+        """Return a new `ClusterProjection` to apply the slice's observations to.
+
+        It starts from `state`, and numbers its events from `next_event`. `samples` are not loaded.
+        """
         return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore(), is_restored=True)
 
 

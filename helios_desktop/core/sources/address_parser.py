@@ -70,7 +70,13 @@ def parse_address(text: str) -> Address:
 
 
 def parse_server_name(text: str) -> str:
-    """Return the host in a host name, an address or a URL, "" for an empty text. Raises `AddressError`."""
+    """Return the TLS server name for a typed host name, address or URL: the host, without an IPv6 zone.
+
+    Blank text returns "".
+
+    Raises:
+        AddressError: The text is not a valid address.
+    """
     return parse_address(text).server_name if text.strip() else ""
 
 

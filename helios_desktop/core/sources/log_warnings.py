@@ -37,7 +37,15 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
     worst_ns: _Amount
 
     def cells(self, time_text: Callable[[int], str]) -> tuple[str, ...]:
-        """Return a printable text for each of `WARNING_COLUMNS`. `time_text` formats epoch nanoseconds."""
+        """Return the warning as a table row, with one text per column of `WARNING_COLUMNS`.
+
+        Args:
+            time_text: Formats a time that is given in nanoseconds since the epoch.
+
+        Returns:
+            The member, the level, the count, the longest duration ("" for none), the first time, the last time
+            and the message.
+        """
         member, level, message = map(printable, (self.member or "unknown", self.level, self.message))
         worst = duration_text(self.worst_ns) if self.worst_ns else ""
         return member, level, count_text(self.count), worst, time_text(self.first_ns), time_text(self.last_ns), message

@@ -39,14 +39,14 @@ class Throttle:
 
 
 class Pace:
-    """The polling rate that all sessions of one cluster share.
+    """The polling rate that all sessions of one cluster share. `follow` lowers the rate during an overload.
 
     Args:
-        least: The factor on the polling period without overload; 1 for the usual rate.
+        least: The minimum `slowdown`, which applies without overload; 1 for the usual rate.
         rank: From 0 to below 1. A cluster with a higher rank is slowed earlier.
 
     Attributes:
-        slowdown: The factor on the usual polling period. It is a power of two, so that polls stay simultaneous.
+        slowdown: The multiplier of the usual polling period. It is a power of two, so that polls stay simultaneous.
         promised: The slowdown that sessions report. It rises with `slowdown`, but falls only when the latest
             reports were made at the faster rate.
     """

@@ -41,14 +41,21 @@ def member_source() -> MemberSource | None:
 
 
 def is_message(observation: Observation) -> bool:
-    """Return whether the observation is a cluster's message: a frame, or a response of a source that pushes none."""
+    """Return whether an observation counts as a message from the cluster.
+
+    Frames, log observations and REST responses count, except for the responses of a Helios gateway's
+    admin API (`BODY_TYPES`).
+    """
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES
     return observation.kind in {Kind.FRAME, Kind.LOG}
 
 
 def source_of_scheme(scheme: str) -> LiveSource | None:
-    """Return the source that has a scheme of its own, such as `etcd`, or `etcds` for TLS; otherwise None."""
+    """Return the source for a URL scheme in any case, such as `etcd`, or `etcds` for TLS.
+
+    The result is None for the Helios source, and for a scheme that names no source, such as `https`.
+    """
     source = LIVE_SOURCES.get(scheme.lower()) or LIVE_SOURCES.get(scheme.lower().removesuffix("s"))
     return None if source is HELIOS else source
 

@@ -39,7 +39,12 @@ STANDARD_INPUT: Final = Path("-")
 
 @dataclass(frozen=True)
 class Identity:
-    """A member of a cluster, with the ids of `MemberReport.cluster_id` and `ListedMember.member_id`."""
+    """Identifies a member independently of its name and address.
+
+    Attributes:
+        cluster_id: The ID of the member's cluster, from `MemberReport.cluster_id`.
+        member_id: The ID that the cluster's own tools use for the member, from `ListedMember.member_id`.
+    """
 
     cluster_id: str
     member_id: str
@@ -93,7 +98,7 @@ class SourceSession(Protocol):
         """Connect, and reconnect after failures, until cancelled or stopped. May be called once."""
 
     def reconnect_now(self) -> None:
-        """Connect now: skip a backoff, and retry what was rejected."""
+        """Connect now, even during a backoff or after a rejection, such as a refused login."""
 
     def skip_backoff(self) -> None:
         """Retry now instead of waiting for the backoff. Unlike `reconnect_now`, never repeat a refused login.
@@ -198,7 +203,7 @@ class LocalAccess:
 
 
 class FilesError(Exception):
-    """Files cannot be read, or have nothing about a cluster. Its text is the state, the cause and the next step."""
+    """Logs cannot be read, or contain nothing about a cluster. The message is for the user."""
 
 
 @dataclass(frozen=True)

@@ -47,7 +47,7 @@ def rename(path: Path, new: Path) -> None:
 
 
 def remove(path: Path) -> None:
-    """Delete a file and those that SQLite keeps beside it, as far as possible."""
+    """Delete a file and its SQLite side files, such as the write-ahead log. Any `OSError` is ignored."""
     for ending in PARTS:
         with suppress(OSError):
             Path(f"{path}{ending}").unlink(missing_ok=True)
@@ -86,7 +86,9 @@ def restore_moved(old: Path, path: Path) -> bool:
 
 
 class WriterLock:
-    """Makes sure that a file has one writer. The system releases the lock when the process ends.
+    """Makes sure that a file has one writer. Call `acquire` before writing, and `release` afterwards.
+
+    The system also releases the lock when the process ends.
 
     Args:
         path: The file to protect. The lock is a second file with the suffix ".lock".

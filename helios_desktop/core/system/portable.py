@@ -61,7 +61,13 @@ def open_without_waiting(path: Path) -> IO[bytes]:
 
 
 def create_pipe(path: Path) -> int:
-    """Create a named pipe that only this user can open, and return a descriptor that never blocks. Raises OSError."""
+    """Create a named pipe that only this user can open, and return a non-blocking read-write descriptor.
+
+    The caller must close the descriptor and delete the pipe.
+
+    Raises:
+        OSError: `path` exists or cannot be created, or the platform is Windows.
+    """
     if sys.platform == "win32":
         raise OSError("Windows has no pipes in its file system")
     os.mkfifo(path, 0o600)

@@ -93,7 +93,12 @@ def check_trusted(path: Path) -> None:
 
 
 def check_owner(path: Path) -> None:
-    """As root, raise `UntrustedError` if another user has created this file, folder or link. Raises OSError."""
+    """If this process runs as root, check that root owns `path`. A symbolic link is not followed.
+
+    Raises:
+        UntrustedError: Another user owns the file, folder or link.
+        OSError: The path does not exist or cannot be examined.
+    """
     if is_root() and path.lstat().st_uid != 0:
         raise UntrustedError(f"{path} belongs to another user")
 

@@ -55,7 +55,10 @@ def prepare_streams() -> None:
 
 
 def adapt_windows_streams() -> None:
-    """On Windows, let pipes and files get the same bytes as elsewhere, and let an old console understand colours."""
+    """On Windows, configure stdout and stderr to behave as on Unix. Do nothing on other systems.
+
+    A console gets ANSI colours. A pipe or file gets LF line endings, and UTF-8 unless PYTHONIOENCODING is set.
+    """
     if sys.platform == "win32":
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper) and stream.isatty():

@@ -16,14 +16,23 @@ _log = logging.getLogger(__name__)
 
 
 class ErrorReporter:
-    """Logs unexpected errors. `notify` is called with a sentence, in any thread, and only once for the same error."""
+    """Logs unexpected exceptions, and notifies the user once per distinct error.
+
+    Enter `installed` to report uncaught exceptions, and set `handle_loop_error` as the event loop's exception handler.
+
+    Args:
+        notify: Shows a sentence to the user. It is called in the thread that reports the error.
+    """
 
     def __init__(self, notify: Callable[[str], None]) -> None:
         self._notify = notify
         self._reported: set[str] = set()
 
     def report(self, error: BaseException | None) -> None:
-        """Log an error, and notify the user the first time. Ignores None, `SystemExit` and `KeyboardInterrupt`."""
+        """Log an error with its traceback, and notify the user once per distinct `error_identity`.
+
+        None, `SystemExit` and `KeyboardInterrupt` are ignored.
+        """
         if error is None or isinstance(error, (SystemExit, KeyboardInterrupt)):
             return
         _log.error("unhandled error", exc_info=error)

@@ -93,7 +93,9 @@ def note_row(note: Note) -> Row:
 
 
 class Context:
-    """Collects events and states, and makes the rows that depend on more than one event.
+    """Builds the timeline rows that depend on more than one event, such as incidents and periods without data.
+
+    Call `set_runs` if there are finished monitoring runs, then `add` for each event, and `rows` for the result.
 
     Args:
         is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."

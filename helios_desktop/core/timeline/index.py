@@ -46,9 +46,12 @@ def _range_ns(chosen: EventFilter) -> tuple[int, int]:
 
 
 class EventIndex:
-    """An index of events by time, without `CONTEXT_TYPES` and the periodic messages that are only in chunks.
+    """A time-ordered index of events, from which the timeline lists and counts its rows.
 
-    It remembers which events match the last filter, so that asking again for another range costs little.
+    The index starts empty. Fill it with `add` for events in memory, and with `add_stored` for events in the
+    journal's table, which has no periodic messages. Events of `CONTEXT_TYPES` are never indexed.
+
+    The matches of the last filter are cached, so that asking again for another range costs little.
 
     Args:
         reader: The file from which events are read if they are not in memory; None if there is no file.
@@ -189,10 +192,12 @@ class EventIndex:
 
 
 class PeriodicMessages:
-    """Reads the periodic messages, which a journal has only in its chunks.
+    """Lists and counts a journal's periodic messages (`PERIODIC_TYPES`) for the timeline. Set `end` first.
+
+    These messages are not indexed, so they are decoded from the stored batches of observations (chunks).
 
     Attributes:
-        end: Only messages with a lower event number are read. It is 0 until the caller sets it.
+        end: Only messages with a lower event number are read. It starts at 0, which selects nothing.
     """
 
     def __init__(self, reader: JournalReader) -> None:

@@ -111,7 +111,7 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
-        """The whole sentence."""
+        """The row's description for the user: `subject` followed by `rest`."""
         return f"{self.subject} {self.rest}".rstrip()
 
     @property

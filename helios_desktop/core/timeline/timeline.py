@@ -58,7 +58,10 @@ class LiveUpdate:
 
 
 class LiveFeed:
-    """Reads what is new in the log of a live cluster, in the thread of that cluster."""
+    """A cursor in a live cluster's `EventLog`, which supplies the updates for one `Timeline`.
+
+    Call `take` repeatedly, in the thread that writes to the log.
+    """
 
     def __init__(self) -> None:
         self._log: EventLog | None = None

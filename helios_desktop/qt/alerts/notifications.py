@@ -148,7 +148,11 @@ class DesktopNotifications:
         self._shown: dict[_Key, ClusterAlert] = {}
 
     def begin(self, service: NotificationBackend | None) -> None:
-        """Show new alerts from now on, and check whether `service` works. With None, only the fallback is used."""
+        """Start showing new alerts, and check in the background whether `service` works. Call it only once.
+
+        Args:
+            service: The desktop's notification service; None to use only the constructor's `fallback`.
+        """
         self._service = service
         self._alerting.notified.connect(self._notify)
         self._alerting.closed.connect(self._withdraw_all)

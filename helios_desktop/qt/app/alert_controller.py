@@ -54,7 +54,10 @@ class AlertController:
         dialog.opening.connect(lambda: dialog.show_notification_problem(self.desktop.problem))
 
     def begin(self) -> None:
-        """Allow notifications, and show the tray icon."""
+        """Start to deliver alerts to the desktop, the webhook and the command, and apply the tray icon's setting.
+
+        Call it once, after the window's first paint.
+        """
         self._service = _find_service(self._go_to)  # only now, so that its import does not delay the first paint
         self._settings.changed.connect(self._apply_settings)
         self._apply_settings()

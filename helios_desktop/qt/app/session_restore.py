@@ -55,7 +55,10 @@ class LastSession(Struct, frozen=True, omit_defaults=True):
 
 
 class SessionFile:
-    """The file of the last session. If several processes run at the same time, the last one to write wins."""
+    """A JSON file that lists the open clusters, so that the next start of the app can restore them.
+
+    `path` does not have to exist. If several processes run at the same time, the last write wins.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path

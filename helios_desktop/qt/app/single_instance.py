@@ -52,7 +52,7 @@ class OpenRequest(Struct, frozen=True):
 
     @property
     def files(self) -> tuple[Path, ...]:
-        """The recording, or the logs."""
+        """The paths to open: only `recording` if it is set, otherwise `logs`, which can be empty."""
         return self.logs if self.recording is None else (self.recording,)
 
     @property
@@ -74,7 +74,14 @@ class OpenRequest(Struct, frozen=True):
 
 
 class SingleInstance:
-    """Finds the running instance of the app for the data folder `folder`, or becomes that instance."""
+    """Lets a second start of the app pass its request to the instance that already uses the same data folder.
+
+    Call `forward` first. If it returns True, the running instance has taken the request, and this process can exit.
+    Otherwise call `serve` to receive the requests of later starts, and `close` at shutdown.
+
+    Args:
+        folder: The data folder, which determines the name of the local socket.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -136,7 +136,10 @@ def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
 
 
 def read_recording(recent: RecentRecording) -> RecentRecording | None:
-    """Return the recording with the data from its manifest; None if it is gone or cannot be read."""
+    """Read the file at `recent.path`, and return a copy of `recent` with its cluster name, time range and size.
+
+    The call blocks. It returns None if the file is missing or unreadable.
+    """
     try:
         with opened(recent.path) as reader:
             manifest = read_manifest(reader)

@@ -79,7 +79,7 @@ class Commands(QObject):
         self._update()
 
     def title(self, action: Action) -> str:
-        """Return the present title without the mnemonic."""
+        """Return the action's title in the context from `set_context`, without the `&` of its mnemonic."""
         return plain_title(self._title_with_mnemonic(action))
 
     def disabled_reason(self, action: Action) -> str:

@@ -29,7 +29,12 @@ def about_box(parent: QWidget) -> QMessageBox:
 
 
 class DocsDialog(QDialog):
-    """A list of `pages` beside the `text` of one. It is deleted when it closes."""
+    """Shows the program's documentation. The dialog is deleted when it closes.
+
+    Attributes:
+        pages: The list of page titles.
+        text: Shows the selected page.
+    """
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__(parent)

@@ -100,7 +100,7 @@ class PaletteModel(QAbstractListModel):
         return 0 if parent.isValid() else len(self._rows)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
-        """Unavailable entries can be selected, but not run."""
+        """Return enabled and selectable for every entry, even an unavailable entry; no flags for a group heading."""
         if self.entry(index.row()) is None:
             return Qt.ItemFlag.NoItemFlags
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable

@@ -96,7 +96,7 @@ def describe_key(path: str, cert_path: str) -> FileNote:
 
 
 def day_text(time_s: int) -> str:
-    """Return the UTC date of a time in seconds since the epoch."""
+    """Return the UTC date, such as `2026-11-23`, of a time in seconds since the epoch."""
     return date_text(time_s * NS, TimeStyle.UTC)
 
 

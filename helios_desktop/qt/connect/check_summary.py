@@ -125,7 +125,7 @@ class CheckSummary:
 
 
 def progress(check: ClusterCheck) -> CheckSummary:
-    """Return the summary of a test that runs."""
+    """Return the summary of an unfinished connection test: "Testing…" or "Ready to connect", with its steps."""
     if check.is_ready:
         return CheckSummary("Ready to connect", "Checking the members…", Outcome.OK, _step_rows(check))
     return CheckSummary("Testing…", steps=_step_rows(check))
@@ -144,7 +144,10 @@ def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
 
 
 def details_text(check: ClusterCheck) -> str:
-    """Return a test as plain text without secrets: per server, a line for each step with its outcome and advice."""
+    """Return the results of a connection test as plain text without secrets.
+
+    Each server's address is followed by one line per step, with the outcome and any advice.
+    """
     lines = []
     for address, results in check.results.items():
         lines.append(address.name)

@@ -69,7 +69,7 @@ class ConnectController:
         self.questions = Questions(window)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions that do not need a cluster."""
+        """Return the actions that start the demo, connect to a cluster and, if supported, open log files."""
         synonyms = "etcd logs journalctl import past incident"
         logs = Action("cluster.logs", "Open lo&g files…", self.ask_for_logs, MenuSection.RECORDINGS, synonyms=synonyms)
         return (
@@ -334,7 +334,7 @@ class ConnectionActions:
         self._done = done
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions for the connection."""
+        """Return the actions *Reconnect now*, *Disconnect* and *Compare data of all members*."""
         return (
             Action(
                 "cluster.reconnect",
@@ -372,7 +372,7 @@ class ConnectionActions:
             self._done()
 
     def compare_data(self) -> None:
-        """Ask whether to compare the data of all members."""
+        """Open the dialog that compares the data of the shown cluster's members. Do nothing without a monitor."""
         if self._view.monitor is not None:
             self._connect_controller.compare_data(self._view.monitor)
 

@@ -74,7 +74,10 @@ class QuestionDialog(ModalDialog):
 
 
 class Questions:
-    """Shows the questions of all clusters above `window` and its dialogs, one at a time."""
+    """Shows the prompts of connections, such as for an SSH password, as dialogs above `window`, one at a time.
+
+    Use the result of `ask_for` as a cluster's `ClusterConfig.ask`.
+    """
 
     def __init__(self, window: QWidget) -> None:
         self._window = window

@@ -183,7 +183,7 @@ class GraphCanvas(QWidget):
 
     @property
     def marks_px(self) -> int:
-        """The height of the numbered marks."""
+        """The height of the strip above the lanes for an incident's numbered marks; 0 if no incident is shown."""
         return 0 if self.focus is None else MARKS_PX
 
     def set_heights(self, graphs: int, graph_px: int) -> None:

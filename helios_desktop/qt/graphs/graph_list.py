@@ -93,7 +93,11 @@ def _past_text(panel: GraphsPanel) -> str:
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
-    """Remove the graph `key` if it is in view, otherwise add it. Without room, it displaces another graph."""
+    """Hide the graph with this `GraphDefinition.key` if it is visible, otherwise show it at the bottom.
+
+    Without room, the graph takes the place of the last visible graph. The only selected graph cannot be
+    hidden. If a node is open and no incident is shown, the node is closed first.
+    """
     if panel.view.node is not None and panel.focus is None:
         panel.view.open_node(None)  # a node has graphs of its own
     if _is_in_view(panel, key):
@@ -107,7 +111,13 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 
 
 def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
-    """Bring the latency graph into view, for an `rpc` and a `statistic` (such as p99) from `selection.latencies`."""
+    """Choose what the latency graph plots, store that choice, and show the graph if it is not in view.
+
+    Args:
+        panel: The panel with the graphs.
+        rpc: The kind of Raft RPC, such as "append_entries": a key of `panel.selection.latencies`.
+        statistic: One of `panel.selection.latencies[rpc]`, such as "p99".
+    """
     panel.choose_latency(rpc, statistic)
     if not _is_in_view(panel, LATENCY):
         toggle_in_view(panel, LATENCY)

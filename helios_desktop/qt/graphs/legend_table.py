@@ -49,10 +49,10 @@ def _has_strokes(style: GraphStyle) -> bool:
 
 
 class LegendTable(QTableWidget):
-    """The legend of a graph: the current, usual and peak value of each line.
+    """The legend of a graph: the current, usual and peak value of each line. Fill it with `show_rows`.
 
-    A click or Enter on a name isolates its line, and on a current or peak value emits `sample_opened`. If not all rows
-    fit, the header says how many do.
+    A click or Enter on a name toggles between only that line and all lines, and emits `isolated`. On a current
+    or peak value, it emits `sample_opened`. If not all rows fit, the header says how many do.
     """
 
     isolated = Signal()

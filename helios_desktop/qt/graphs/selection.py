@@ -110,7 +110,12 @@ class GraphSelection:
         return known or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
-        """Store the keys of the selected graphs, from top to bottom. Stored keys that this source lacks are kept."""
+        """Store which graphs are selected. This does not redraw them.
+
+        Args:
+            keys: Keys of `graphs`, from top to bottom. They replace the selection, except that graphs which the
+                current cluster does not have stay selected for other clusters.
+        """
         # Those of metrics that this cluster does not have stay selected for other clusters.
         others = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]
         self._store(shown=(*(LATENCY if key == self.latency else key for key in keys), *others))

@@ -110,7 +110,7 @@ class VisibleRange(QObject):
         self.changed.emit()
 
     def reset(self) -> None:
-        """Follow the present again."""
+        """Clear the fixed range from `select`, if any, so that the graphs follow the current time again."""
         if self.selected is not None:
             self.selected = None
             self.changed.emit()
@@ -192,7 +192,7 @@ class RangeMenu(QMenu):
     Args:
         button: Opens the menu, and shows the current range.
         time_range: The range to change.
-        ask: Called for *From … to …*.
+        ask: Asks the user for a custom range. Called when the menu entry *From … to …* is chosen.
     """
 
     def __init__(self, button: ToolButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
@@ -258,7 +258,7 @@ class RangeDialog(ModalDialog):
         self.add_buttons(cancel, show)
 
     def accept(self) -> None:
-        """Select the range, or say what is wrong with it."""
+        """Apply the entered range to the graphs and close the dialog; if it is invalid, show why and stay open."""
         try:
             start_ns, end_ns = self._parse(self.start.text()), self._parse(self.end.text())
         except InstantError as error:

@@ -207,9 +207,10 @@ class DetailsPage(QWidget):
 
 
 class DetailsText(QTextBrowser):
-    """Shows HTML in the colours of the theme. Selected text stays as it is until the selection ends.
+    """A text browser that shows the HTML passed to `show_body`, in the colours of the theme.
 
-    Qt also selects a link that is clicked or reached with Tab. That is only its focus, and does not hold the text.
+    While the user has selected text, updates of the same page are ignored. A link that Qt selects because
+    it has the focus does not block updates.
     """
 
     def __init__(self, view: ViewContext) -> None:

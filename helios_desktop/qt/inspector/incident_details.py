@@ -98,7 +98,10 @@ class IncidentDetails(DetailsPage):
         )
 
     def copy_text(self) -> None:
-        """Copy the description with full names, or the health with its reports."""
+        """Copy the shown incident's description to the clipboard, with the full names of the nodes.
+
+        If no incident is shown, copy the cluster's health and the text of this page.
+        """
         view = self._view
         text = f"{view.health.text}\n{self.text.plain_text}" if view.description is None else view.description.text
         copy_to_clipboard(plain_numbers(text))

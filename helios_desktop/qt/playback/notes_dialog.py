@@ -19,7 +19,10 @@ _HEIGHT_PX: Final = 480
 
 
 class NoteColumn(IntEnum):
-    """The columns from left to right."""
+    """The columns of the table of notes, from left to right.
+
+    `WHAT` shows what the note refers to: an event, a time range or a single time.
+    """
 
     TIME = 0
     TEXT = 1

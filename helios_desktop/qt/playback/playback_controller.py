@@ -110,7 +110,7 @@ class PlaybackController:
         )
 
     def go_to_note(self, note: Note) -> None:
-        """Go to the event or the time of a bookmark."""
+        """Seek to the bookmark's event if it has an event and a replay is shown; otherwise to its time."""
         if note.event is not None and self._view.is_replay:
             self._view.navigator.seek_event(note.event)
         else:

@@ -176,7 +176,7 @@ class Theme:
                 return self.text_tertiary
 
     def level_colour(self, level: Health) -> QColor:
-        """Return the colour of the symbol and the name of a state on the window."""
+        """Return the colour for the icon and the label of a health level, on the window's normal background."""
         match level:
             case Health.HEALTHY:
                 return self.text_secondary
@@ -313,7 +313,7 @@ def system_theme(app: QApplication) -> Theme:
 
 
 def apply_colours(app: QApplication, theme: Theme) -> None:
-    """Set style and colours of the whole application, before widgets are created."""
+    """Set the application's style, icons and palette. Call it before creating widgets, and on each theme change."""
     # Setting a style updates all widgets, even if it is the same.
     if app.style().name() != "fusion":
         app.setStyle("Fusion")

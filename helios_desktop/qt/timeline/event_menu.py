@@ -55,7 +55,7 @@ class EventCopier:
         self._copy(map(self._model.text_of, self._rows()))
 
     def json(self) -> None:
-        """Copy all details of each event, one JSON object per line."""
+        """Copy the selected rows' events to the clipboard as JSON Lines. Rows without an event are skipped."""
         self._copy(json_line(event_record(event)).rstrip("\n") for event in self._events())
 
     def raw(self) -> None:

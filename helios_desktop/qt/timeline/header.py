@@ -117,7 +117,12 @@ class TimelineHeader(QWidget):
         self.search.selectAll()
 
     def show_message(self, message: str, *, is_error: bool = False) -> None:
-        """Write a sentence beside the search field, "" for none."""
+        """Show a message beside the search field.
+
+        Args:
+            message: A sentence; "" removes the current message.
+            is_error: Style the message as a problem, and keep `show_counts` from replacing it with a count.
+        """
         self._has_error, self._has_message = is_error, bool(message)
         self.message.show_line(message)
         show_kind(self.message, "problem" if is_error else "faint")

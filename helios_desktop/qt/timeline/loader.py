@@ -69,7 +69,7 @@ class Pager:
         self._counts = timeline.counts(query.filter, ALL_KINDS - {RowKind.PERIODIC})
 
     def newest(self) -> Page:
-        """Return a page that starts with the newest rows that match the query, in place of the shown rows."""
+        """Load and return a page of the newest rows that match the query. It replaces the shown page."""
         return self._continued([])
 
     def older(self) -> Page:
@@ -106,7 +106,10 @@ class Pager:
         return self._page(rows, shown.has_older)
 
     def held(self) -> Page:
-        """Return the shown rows, updated but without new arrivals, which are counted in `unseen`."""
+        """Return the shown page with its rows refreshed, but without adding rows.
+
+        The page's `unseen` counts the new rows that match the query, up to `STEP`.
+        """
         shown = self._shown
         page = self._page([self._latest(row) for row in shown.rows], shown.has_older)
         keys = {row.key for row in shown.rows}

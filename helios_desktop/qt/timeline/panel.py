@@ -79,7 +79,7 @@ class TimelinePanel(QWidget):
         self._connect()
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the commands that work anywhere in the window."""
+        """Return the timeline's window-wide actions: find, export, and those that copy the selected rows."""
         return (
             Action(
                 "timeline.find",

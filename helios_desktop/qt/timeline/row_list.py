@@ -70,7 +70,7 @@ class RowList(QListView):
         return self._model.lines[index.row()].row if self.selectionModel().isSelected(index) else None
 
     def selected_rows(self) -> list[Row]:
-        """Return the selected rows from the top, ungrouped."""
+        """Return the selected rows from top to bottom, each once. A selected group is replaced by its rows."""
         lines = (self._model.lines[place] for place in sorted(index.row() for index in self.selectedIndexes()))
         return list({row.key: row for line in lines for row in line.grouped or (line.row,)}.values())
 

@@ -77,7 +77,7 @@ class ToolButton(QToolButton):
 
 
 class RowButton(QPushButton):
-    """A button with a layout of labels in place of its text."""
+    """A button that shows child widgets instead of a text. Give it a layout, which determines its size hint."""
 
     def __init__(self) -> None:
         super().__init__()

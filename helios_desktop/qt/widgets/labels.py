@@ -221,7 +221,7 @@ def show_kind(widget: QWidget, kind: str) -> None:
 
 
 def show_health(area: QWidget, level: Health) -> None:
-    """Give a widget and the labels and buttons in it the colours of a state."""
+    """Colour `area`, and the labels and buttons in it, as the style sheet specifies for this health level."""
     _restyle(area, "health", level.value)
 
 

@@ -74,7 +74,7 @@ class Appearance(QObject):
         return (*themes, *times)
 
     def choose(self, choice: ThemeChoice) -> None:
-        """Save a theme in the settings and apply it. This ends the override by `fixed`."""
+        """Save a theme in the settings and apply it, even if a `fixed` theme was passed to the constructor."""
         self._put("theme", choice)
         self._fixed = None
         self._apply_theme()

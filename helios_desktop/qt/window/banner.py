@@ -99,7 +99,7 @@ class Banner(QFrame):
 
     @property
     def text(self) -> str:
-        """The cause and the next step; "" if it is hidden."""
+        """The shown message, with the cause and the next step, as one string; "" if the banner is hidden."""
         return "" if self.isHidden() else " ".join(filter(None, self._shown))
 
     def show_error(self, message: str) -> None:

@@ -57,7 +57,15 @@ class NodeFault(NamedTuple):
 
 
 class DemoPanel(QWidget):
-    """Injects faults into the demo gateway that this program started. The side panel shows `title`."""
+    """A page of the side panel that injects faults into the demo gateway that this program started.
+
+    Args:
+        view: Supplies the cluster and the access to the demo.
+        tasks: Runs the requests to the gateway.
+
+    Attributes:
+        title: The heading for the side panel.
+    """
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
         super().__init__()

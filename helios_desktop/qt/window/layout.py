@@ -64,17 +64,22 @@ def graphs_px(graphs: int, graph: int) -> int:
 
 
 def fit_graphs(room: int, wanted: int) -> Heights:
-    """Return how many of `wanted` graphs fit into `room` pixels below the lanes, and the height that fills the room."""
+    """Return how many graphs fit, and the height per plot that fills the space. Both are 0 if no graph fits.
+
+    Args:
+        room: The height in pixels for the plots, their titles and the time axis.
+        wanted: The maximum number of graphs. Each plot needs at least `MIN_GRAPH_PX`.
+    """
     graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, MIN_GRAPH_PX) <= room), 0)
     return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
 def share_height(room: int, graphs: int, measures: Measures, *, is_incident: bool = False) -> Heights:
-    """Return the default share of the graphs. Graphs are left out so that the timeline keeps some rows.
+    """Return how many graphs to show by default, and their height, so that the timeline keeps some rows.
 
     Args:
         room: The height below the lanes for graphs and timeline together, in pixels.
-        graphs: The number of wanted graphs.
+        graphs: The number of wanted graphs. The result can have fewer, or none.
         measures: Supplies the height of a timeline row.
         is_incident: The graphs explain an incident, and leave the timeline only `INCIDENT_ROWS`.
     """
@@ -104,7 +109,10 @@ def save_geometry(settings: QSettings, window: QMainWindow) -> None:
 
 
 def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
-    """Restore position and size, on a screen that exists. The first window fits the screen."""
+    """Restore the window's position and size that `save_geometry` stored in `settings`.
+
+    If no geometry of the current layout version is stored, the window gets the default size, fitted to the screen.
+    """
     resize_to_screen(window, *SIZE)
     geometry = settings.value("geometry")
     if settings.value("version", 0, int) == _VERSION and isinstance(geometry, QByteArray):

@@ -155,7 +155,7 @@ class MainWindow(QMainWindow):
     # Called by the application
 
     def show_error(self, message: str) -> None:
-        """Show an error in the banner."""
+        """Show an error in the banner until it is dismissed or the source changes; "" removes the error."""
         self.panels.banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
@@ -199,7 +199,10 @@ class MainWindow(QMainWindow):
             self.panels.seek(number)
 
     def sign_in(self, config: ClusterConfig) -> None:
-        """Ask for the credentials of a cluster, and then show it."""
+        """Ask for a cluster's credentials in the Connect dialog, and then connect. Return without waiting.
+
+        A Connect dialog that is already open is cancelled.
+        """
         self._connect_controller.sign_in_now(config)
 
     def follow_link(self, link: str) -> None:

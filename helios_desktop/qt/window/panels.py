@@ -135,9 +135,10 @@ class Panels(QWidget):
         self.timeline.select(number)
 
     def seek(self, number: int) -> None:
-        """Select an event as `choose` does, and move a replay to its time unless a past incident is shown.
+        """Select an event in the timeline and the event details, and move a replay to the event's time.
 
-        `number` is the event's number, not the index of its row.
+        The replay does not move while a past incident is shown. `number` is the event's number, not the index of
+        its row.
         """
         self.choose(number)
         if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events

@@ -42,10 +42,12 @@ def peak_of(graph: GraphRow) -> Peak:
 
 
 def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak: Peak, length_ns: int) -> Headline:
-    """Return the worst that happened as the headline, and the rest as its sentence.
+    """Return the headline of a whole recording, with the remaining facts in its explanatory sentence.
+
+    The headline names the outages or the worst notable incident, else a latency spike, else the counts.
 
     Args:
-        counts: The number of rows per kind in the whole timeline, as on the chips.
+        counts: The number of rows per kind in the whole timeline.
         incidents: All incidents of the recording.
         peak: The peak of the latency graph.
         length_ns: The duration of the recording.

@@ -95,7 +95,7 @@ class StartController:
         self.page.show_saved_clusters(saved_clusters, problem)
 
     def refresh(self) -> None:
-        """Show on the page whether the demo is still simulating its past."""
+        """Update the start page's indication that the demo is still generating its initial history."""
         self.page.show_demo_starting(
             "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
         )

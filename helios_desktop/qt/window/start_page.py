@@ -329,7 +329,11 @@ class StartChoice(RowButton):
         self.setAccessibleDescription(about)
 
     def display(self, *, is_small: bool) -> None:
-        """Show the small form, which has no button, or the large one."""
+        """Update the icon, the texts and the fonts for the current theme and window width.
+
+        Args:
+            is_small: Use the short description, and hide the button.
+        """
         theme, measures = self._view.theme, measures_for(self.window().width())
         symbol, title, _verb = self._name
         self._symbol.display(symbol, theme.text_secondary)

@@ -167,7 +167,7 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def monitor(self) -> Monitor | None:
-        """The shown cluster, if it is live and has topics."""
+        """The monitor of the shown cluster; None unless it is live and all its servers support subscriptions."""
         source = self._view.monitor
         if source is None:
             return None
@@ -176,7 +176,7 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def topics(self) -> frozenset[Topic]:
-        """The topics that are on."""
+        """The subscribed topics of the shown cluster; all topics if `monitor` is None or gets relayed observations."""
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
 
@@ -188,7 +188,11 @@ class SubscriptionsButton(ToolButton):
         return self._popover
 
     def refresh(self) -> None:
-        """Update the count."""
+        """Update the button's label with the number of subscribed topics, and hide the button if `monitor` is None.
+
+        Call it when the shown cluster, its subscriptions or the window's width may have changed. A narrow window
+        gets an icon, with the number only if a topic is off.
+        """
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
         is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
@@ -202,7 +206,7 @@ class SubscriptionsButton(ToolButton):
             self.popover.open()
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the action that opens the popover, and one per switch."""
+        """Return the action that opens the popover, and one action per topic that toggles its subscription."""
         place = MenuSection.SUBSCRIPTIONS
         switches = (
             Action(

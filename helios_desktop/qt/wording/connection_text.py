@@ -328,7 +328,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
     @property
     def summary(self) -> str:
-        """What happened, and at which gateway if not at all of them."""
+        """A summary of the failure for the user. Unless `is_shared`, it begins with the server's title."""
         summary = explain(self.cause, self.detail, self.observer.server, self.diagnosis).summary
         return summary if self.is_shared else f"{observer_title(self.observer)}: {summary}"
 

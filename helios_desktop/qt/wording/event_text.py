@@ -63,7 +63,10 @@ def origin_text(event: Event, server: str) -> str:
 
 
 def happened_text(event: Event, style: TimeStyle) -> str:
-    """Return when an inferred event happened; "" if a server reported its time."""
+    """Return a sentence about when an inferred event happened, such as "It happened between … and …".
+
+    The result is "" for an event that a server reported, unless the event has an `after_ns`.
+    """
     if event.after_ns == event.at_ns:
         return f"It happened at {time_text(event.at_ns, style, digits=3, with_zone=True)}."
     if event.after_ns is not None:

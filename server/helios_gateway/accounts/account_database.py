@@ -415,7 +415,7 @@ class AccountFile:
                 self._last_error = ""
 
     def logins(self) -> list[tuple[str, str]]:
-        """Return username and address of earlier logins, oldest first. If they cannot be read, return none."""
+        """Return (username, address) of earlier logins, oldest first; [] for a missing or unreadable file."""
         if not self.exists():
             return []
         try:
@@ -477,7 +477,7 @@ class DemoOrStoredAccounts:
         self._is_demo = is_demo_allowed
 
     def is_demo(self) -> bool:
-        """Return whether the demo accounts are in use."""
+        """Return whether the demo accounts are in use. Once an account file is found, this stays False."""
         self._is_demo = self._is_demo and not self._file.exists()
         return self._is_demo
 
@@ -495,7 +495,10 @@ class DemoOrStoredAccounts:
             await self._file.reload()
 
     def logins(self) -> list[tuple[str, str]]:
-        """Return username and address of earlier logins. Those with demo accounts are not saved."""
+        """Return (username, client address) of each saved login, oldest first; empty if the file is unreadable.
+
+        This blocks while it reads the file. Logins with demo accounts are not saved.
+        """
         return self._file.logins()
 
     async def save_login(self, username: str, address: str) -> None:

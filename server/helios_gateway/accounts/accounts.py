@@ -132,7 +132,7 @@ class LoginFailure(enum.Enum):
 
 
 class Accounts(Protocol):
-    """The interface between the gateway and its accounts."""
+    """A store of user accounts, which verifies passwords and can remember the addresses of earlier logins."""
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
         """Check a password, and return the account or the reason for the failure. An unknown user takes as long."""
@@ -183,7 +183,7 @@ class FixedAccounts:
         return ()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Do nothing."""
+        """Do nothing: accounts in memory do not store the addresses of logins."""
 
     def _digest(self, password: str) -> bytes:
         # A keyed hash has a fixed length for a constant-time comparison, and cannot be looked up in a table.

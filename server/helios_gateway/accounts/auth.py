@@ -69,7 +69,7 @@ class SigningKeys:
         self._current = self._rotate(now_s())
 
     def current(self) -> SigningKey:
-        """Return the key for new tokens."""
+        """Return the key that signs new tokens. If the key has reached its lifetime, it is rotated first."""
         now_s = self._now_s()
         if now_s - self._current.created_at_s >= self._life_s:
             self._current = self._rotate(now_s)
@@ -177,7 +177,7 @@ class AuthService:
         self._listeners: list[RevocationListener] = []
 
     def listen(self, listener: RevocationListener) -> None:
-        """Call `listener` with the ids of the sessions, immediately whenever sessions are revoked."""
+        """Register `listener` to be called with the IDs (`sid`) of the revoked login sessions at each revocation."""
         self._listeners.append(listener)
 
     async def log_in(self, username: str, password: str) -> LoginAnswer | LoginFailure:

@@ -205,7 +205,11 @@ class AccessPolicy:
         return None
 
     def is_allowed_origin(self, origin: str) -> bool:
-        """Return whether pages of this origin can send requests."""
+        """Return whether `origin` is in `AccessRules.allowed_origins`, or is an HTTP(S) origin on a loopback host.
+
+        Args:
+            origin: The value of the Origin header, such as "https://example.com:8443".
+        """
         if origin.lower() in self._origins:
             return True
         return origin.startswith(("http://", "https://")) and is_loopback(_host_of(origin))

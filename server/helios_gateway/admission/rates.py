@@ -28,7 +28,10 @@ class Rate:
 
 
 class LeakyBucket:
-    """Measures by how much one sender exceeds its rate. Every request counts, also a rejected one."""
+    """Measures by how much one sender exceeds `rate`. The bucket itself rejects nothing.
+
+    Call `add` for every request, even a rejected one, and compare the result with `rate.burst`.
+    """
 
     __slots__ = ("_at_s", "_level", "rate")
 

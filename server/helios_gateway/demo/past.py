@@ -27,18 +27,23 @@ _SETTLED_S: Final = 10
 
 
 class SimulatedPast:
-    """The `EarlierObservations` of the minutes before the demo opens, with a crashed leader and a slow node.
+    """Simulates about three minutes of history, so that the demo opens with incidents to show.
+
+    In that time, the leader crashes and restarts, and its messages are delayed for a while.
+
+    Serve `cluster` with a gateway, and pass this object to a monitor as `ClusterConfig.past`. The monitor
+    iterates over `observations`, which runs the simulation up to the present.
 
     Args:
         simulation: A new simulation without random faults.
         now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
         speed: Simulated seconds per second, from the present on.
-        on_present: Called once, when the simulation has reached the present.
+        on_present: Called once during the iteration, when the simulation has reached the present.
 
     Attributes:
-        since_ns: The wall-clock time at which the past begins.
-        cluster: The cluster to serve. It is paused until `observations` was read, and then runs in real time.
-        observations: An iterator over what a monitor would have received, oldest first. Reading it runs the simulation.
+        since_ns: When the history begins, in nanoseconds since the epoch.
+        cluster: The simulated cluster. It does not advance by itself until `observations` is exhausted.
+        observations: A single-use iterator over what a monitor would have received, oldest first.
     """
 
     def __init__(

@@ -179,7 +179,7 @@ class FaultRoutes:
         self._body_s = body_s
 
     def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the route."""
+        """Register `/api/demo/faults` for all HTTP methods."""
         router.add_route("*", FAULTS_PATH, self._apply)
 
     async def _apply(self, request: web.Request) -> web.StreamResponse:

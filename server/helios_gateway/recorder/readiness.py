@@ -9,7 +9,14 @@ from helios_desktop.core.model.incident import Incident
 
 
 class Check(StrEnum):
-    """What the gateway does for a real cluster. The values are used in `/readyz?exclude=` and in names of metrics."""
+    """A readiness check for a real cluster. The values are used in `/readyz?exclude=` and in names of metrics.
+
+    Attributes:
+        OBSERVING: The gateway knows the cluster's current state.
+        RECORDING: The journal is being written.
+        DELIVERING: Alerts can be delivered.
+        SHARING: NATS can be used to coordinate with other recorders.
+    """
 
     OBSERVING = "observing"
     RECORDING = "recording"

@@ -182,7 +182,7 @@ def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
 
 
 def metrics_table(metrics: Mapping[str, MetricView]) -> MetricsTable:
-    """Return all metrics, with their labels."""
+    """Convert a simulated node's metrics, by name, to a response body with each type, value, help text and labels."""
     table = {
         name: Metric(metric.type, _number(metric.value), metric.help, labels=metric.labels)
         for name, metric in metrics.items()

@@ -115,7 +115,11 @@ class SimulationClock:
             self.add_point(self._now_s, wall_ns)
 
     def wall_ns(self, simulated_s: float) -> int:
-        """Return the wall-clock time in nanoseconds since the epoch. Before the first point, the speed counts as 1."""
+        """Convert a simulated time to wall-clock time, in nanoseconds since the epoch.
+
+        A time before the constructor's `simulated_s` is extrapolated at real-time speed. A time that the
+        simulation has not reached yet gives the wall-clock time of the last `advance`.
+        """
         index = bisect_left(self._simulated_s, simulated_s)
         if index == 0:
             return self._wall_ns[0] - round((self._simulated_s[0] - simulated_s) * 1e9)
@@ -282,11 +286,11 @@ class SimulatedCluster:
         self._listeners.append(listener)
 
     def main_node(self) -> str:
-        """Return the first node."""
+        """Return the name of the node for clients that request no specific node: the first member, leader or not."""
         return self._members[0]
 
     def status(self, node: str) -> Status | ServerError:
-        """Return the body of `status`; if the node is stopped, an error."""
+        """Return the body of a `status` message for the named node, or a `ServerError` if the node is stopped."""
         return response_bodies.status(self._view(node)) if self.is_running(node) else NO_STATUS
 
     def latency(self, node: str) -> Latency | None:

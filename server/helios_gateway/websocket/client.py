@@ -56,7 +56,10 @@ class Client:
         self._queue.put_nowait((payload, kind))
 
     async def write(self) -> None:
-        """Send the frames of the queue, until `end` or the loss of the connection."""
+        """Send queued frames to the client's socket, and wait for more, until `end` is called or sending fails.
+
+        Run this once per client, concurrently with reading the socket. An `OSError` is not raised.
+        """
         with suppress(OSError):
             while (frame := await self._queue.get()) is not None:
                 self.unsent_bytes -= len(frame[0])

@@ -282,7 +282,11 @@ class Evidence:
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
 
     def lacks_quorum_without(self, voters: int) -> bool:
-        """Return whether the cluster has no quorum without this many voters."""
+        """Return whether too few voters remain to elect or commit if `voters` of them are unavailable.
+
+        The count must include voters that are already down: it is subtracted from all voters. With `is_half_enough`,
+        one voter fewer than `quorum` suffices.
+        """
         return len(self.voters) - voters < self.quorum - self.is_half_enough
 
     def has_joined(self, node: str, within_ns: int) -> bool:
@@ -294,11 +298,15 @@ class Evidence:
         return any(self.now_ns - change.at_ns <= within_ns for change in added)
 
     def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
-        """Return whether a majority responds to a leader, or it commits without one; None if it does not report that.
+        """Return whether a leader can commit entries, judging by its reported contact with its peers.
 
         Args:
-            node: The leader.
-            within_ns: A lost peer still counts if it responded within this time.
+            node: The leader's ID.
+            within_ns: A lost peer still counts as in contact if it has been silent for at most this long.
+
+        Returns:
+            True if the leader has contact with a quorum. False if it has lost the quorum, unless it
+            `commits_without_majority`. None if the contact with too many peers is unknown.
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
         lost = sum(

@@ -33,7 +33,11 @@ class Leadership(Struct, frozen=True, gc=False):
 
 
 def find_leadership(evidence: Evidence) -> Leadership:
-    """Return the leader of the latest term that a majority does not contradict."""
+    """Determine from the members' reports whether the cluster has a leader, which member it is, and its term.
+
+    The member that claims the highest term is chosen, unless it was deposed or cannot commit. Without such a
+    member, the followers' reports decide. In the result, `exists` is None if the reports are insufficient.
+    """
     voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
     # A member that became leader without naming its term is in the latest one.
     claims = sorted(

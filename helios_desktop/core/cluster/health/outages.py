@@ -33,7 +33,15 @@ _STARTUP_NS: Final = 15 * NS  # our choice: a new process opens its data and tak
 
 
 def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
-    """Return the history with the writes that the observer's new status shows; `history` itself if there are none."""
+    """Record in the write history that a member's revision or commit index has reached a new maximum.
+
+    Args:
+        history: The cluster's write history so far.
+        observer: The state of one server, to which its new status was already applied.
+
+    Returns:
+        An updated copy; `history` itself if the status does not exceed `history.highest`.
+    """
     known, statuses = observer.report.status, observer.report.statuses
     progress = None if known is None else known.value.progress
     if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):

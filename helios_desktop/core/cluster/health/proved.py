@@ -121,5 +121,5 @@ def _present_outages(evidence: Evidence) -> Iterator[Outage]:
 
 
 def outage_key(outage: Outage) -> tuple[object, ...]:
-    """Return a hashable key that identifies an outage while the outage is extended or ended."""
+    """Return a hashable key for an outage, which stays the same when the outage is extended or ends."""
     return outage.began_ns, outage.is_refused

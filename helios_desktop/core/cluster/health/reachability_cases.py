@@ -436,10 +436,13 @@ _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
 
 
 def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
-    """Return whether a write proves that one of these members is back: the others are no quorum, or none of them leads.
+    """Return whether the latest write proves that at least one of the lost voters is back.
+
+    The write must have been seen after all times in `lost`. It is proof if the remaining voters are too few
+    for a quorum, or if they are all followers in the write's term, so that a lost voter must be the leader.
 
     Args:
-        lost: By member id, the time (nanoseconds since the Unix epoch) at which the member was last shown to be lost.
+        lost: By member id, when the member was last shown to be lost, in nanoseconds since the Unix epoch.
         evidence: The valid reports.
     """
     voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
@@ -451,7 +454,13 @@ def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
 
 
 def refusing_majority(evidence: Evidence) -> list[str]:
-    """Return the voters that refuse connections, sorted, if the others neither report nor could form a quorum."""
+    """Return the sorted node IDs of voters whose refused connections prove that the quorum is lost.
+
+    Returns:
+        All voters, if all refuse connections. Otherwise the refusing voters that their peers have also
+        stopped reaching, if no member has a valid report and the rest cannot form a quorum. In any other
+        case, an empty list.
+    """
     refusing = {
         node: observer.traffic.last_ns or 0
         for node, observer in evidence.observers.items()

@@ -18,7 +18,14 @@ SLOW_MS: Final = 100.0
 
 
 class LinkHealth(StrEnum):
-    """How well entries are replicated over a link."""
+    """How well entries are replicated from the leader to one follower.
+
+    Attributes:
+        HEALTHY: None of the other values applies.
+        DEGRADED: The follower lags by at least `HIGH_LAG` entries, or its latency is at least `SLOW_MS`.
+        BROKEN: The follower is lost (`MemberHealth.is_lost`).
+        UNKNOWN: The follower's reachability is unknown.
+    """
 
     HEALTHY = "healthy"
     DEGRADED = "degraded"

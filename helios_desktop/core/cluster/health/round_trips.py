@@ -125,6 +125,6 @@ def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 
 
 def failed_share(intervals: Sequence[Interval]) -> float:
-    """Return the share of the requests that failed, from 0 to 1."""
+    """Return the share of the requests in all intervals that failed, from 0 to 1; 0 if there were no requests."""
     failed = sum(interval.failed for interval in intervals)
     return failed / max(1, failed + sum(interval.answered for interval in intervals))

@@ -7,13 +7,17 @@ from helios_desktop.core.model.timestamps import NS
 
 
 def find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
-    """Return the member whose report shows whether `node` responds: the leader, or without one, any other; or "".
+    """Return the ID of the member whose report decides whether `node` is reachable; "" if there is none.
 
-    A member that reaches no majority may be the one that is cut off. So its report counts only for a peer that is lost
-    already, or does not report to the monitor either, or if the answers that it gets tell the two cases apart.
+    If the cluster has a leader, only the leader qualifies. It needs a valid report, and must get responses.
+
+    Otherwise, a member that reports on `node` may itself be cut off. If `node` also has a valid report, the member
+    qualifies only if it gets responses from other peers while `node` does not. If not, it qualifies if `node` is
+    already lost, the monitor watches `node` too, or the member lost its peers in different ways or, as leader, at
+    different times.
 
     Args:
-        node: The member in question.
+        node: The ID of the member in question.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
     """

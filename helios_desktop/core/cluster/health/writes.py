@@ -57,7 +57,11 @@ class WriteVerdict(Struct, frozen=True, gc=False):
 
     @property
     def is_blocked_here(self) -> bool:
-        """Whether all members that respond are blocked, while the others could form a quorum."""
+        """Whether writes look blocked from this monitor, without proof that the whole cluster is affected.
+
+        Either all responding members are blocked while the others could form a quorum, or no write has been
+        seen since an outage began.
+        """
         return self.name in ("blocked_here", "still_blocked")
 
     @property

@@ -51,8 +51,9 @@ class Facet(NamedTuple):
 class EventLog:
     """The latest events, numbered `first` to `end` - 1, as far as they fit into the memory budget (`KeptEvents`).
 
-    The time and the facet of an event that did not fit are still in `columns`. Numbers are never reused. If the events
-    are recorded, the journal has the same numbers.
+    Add events with `extend`. The time, type, node and observer of an event that did not fit remain available
+    through `columns` and `facets`. Numbers are never reused. If the events are recorded, the journal has the same
+    numbers.
 
     Args:
         capacity: The maximum number of events that are kept.
@@ -80,7 +81,7 @@ class EventLog:
 
     @property
     def complete_from(self) -> int:
-        """The number from which all events are kept."""
+        """The event number from which the log has no gaps. Events with lower numbers may have been dropped."""
         return max(self.first, self._events.dropped_until)
 
     @property

@@ -127,7 +127,7 @@ class Sampled(Protocol):
 
     @property
     def times_s(self) -> Array:
-        """Seconds since the Unix epoch, which never fall."""
+        """The time of each sample in seconds since the Unix epoch, oldest first."""
 
     @property
     def values(self) -> Array:
@@ -265,7 +265,7 @@ class Series:
 
     @property
     def times_s(self) -> Array:
-        """Seconds since the Unix epoch."""
+        """The time of each sample in seconds since the Unix epoch, oldest first."""
         return np.frombuffer(self._times)[self._start : self._start + self._count]
 
     @property
@@ -294,7 +294,10 @@ class Series:
 
     @classmethod
     def of_tails(cls, tails: Sequence[SeriesTail]) -> "Series":
-        """Return the series that consists of `tails`, which are in order and not empty.
+        """Rebuild a series from the pieces stored in checkpoints. Only the newest `CAPACITY` samples are kept.
+
+        Args:
+            tails: One or more successive results of `Series.tail`, oldest first, each with samples.
 
         Raises:
             ValueError: A value or the order of the times is invalid.
@@ -387,7 +390,10 @@ def _buffer(capacity: int) -> "array[float]":
 
 
 class SeriesStore:
-    """All series of one cluster."""
+    """The time series for one cluster's graphs, such as latency and lag, in memory by `SeriesKey`.
+
+    Call `add` after each observation has been applied to the state, and read the series with `get`.
+    """
 
     def __init__(self) -> None:
         self._series: dict[SeriesKey, Series] = {}
@@ -420,7 +426,13 @@ class SeriesStore:
             series.drop_before(time_s)
 
     def add(self, before: ClusterState, after: ClusterState, observation: Observation) -> None:
-        """Add the samples of one step of the fold, in which `observation` turned the state `before` into `after`."""
+        """Append the graph samples that result from one observation. Call it for each observation, in order.
+
+        Args:
+            before: The cluster's state before the observation was applied.
+            after: The state afterwards.
+            observation: The applied observation.
+        """
         if after.term != before.term:
             self._add_term(after, observation.received_ns)
         if after.nodes is not before.nodes:

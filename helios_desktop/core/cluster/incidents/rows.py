@@ -124,7 +124,7 @@ def _other_effect(incident: Incident) -> str:
 
 
 def can_affect_writes(incident: Incident) -> bool:
-    """Return whether a fault of the incident has `Scope.CAUSE`, so that a sentence about writes adds to the title."""
+    """Return whether the incident's effect on writes is worth stating: the rule of some fault has `Scope.CAUSE`."""
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 

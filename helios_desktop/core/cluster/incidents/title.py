@@ -76,7 +76,7 @@ def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
 
 
 def parts_by_cause(faults: Sequence[Fault]) -> list[Part]:
-    """Group faults by their cause, whatever their times."""
+    """Return one list of faults per `Fault.cause`, regardless of their times, in order of first appearance."""
     causes = dict.fromkeys(fault.cause for fault in faults)
     return [[fault for fault in faults if fault.cause == cause] for cause in causes]
 
@@ -90,7 +90,13 @@ def _by_time(faults: Part) -> Iterator[Part]:
 
 
 def simultaneous_faults(part: Part) -> Iterator[Part]:
-    """Split faults with one cause, oldest first, into groups that both began and ended together."""
+    """Yield groups of faults that began and ended within `TOGETHER_NS` of each other.
+
+    Faults that began together but did not all end together are yielded singly, unless their rule has `disturbs`.
+
+    Args:
+        part: Faults with the same cause, oldest first.
+    """
     for begun in _by_time(part):
         ends_ns = [fault.until_ns or 0 for fault in begun]
         is_even = max(ends_ns) - min(ends_ns) < TOGETHER_NS or RULES[part[0].cause].disturbs

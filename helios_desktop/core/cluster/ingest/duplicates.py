@@ -78,15 +78,18 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
 
 
 def complete_pushes(state: ClusterState, after: ObserverState, observation: Observation) -> tuple[Event, ...]:
-    """Complete earlier pushes from the new status: the term of a role change, the address of a member.
+    """Use a new status to fill in missing fields of events that a gateway pushed shortly before.
+
+    The fields are the term of a role change and the address of an added member. Events that are older than
+    `SAME_CHANGE_WITHIN_NS` are skipped.
 
     Args:
-        state: Has the pending events.
-        after: The observer with the new status.
-        observation: The status, which is added to the evidence.
+        state: The state whose `pending_events` are checked. It is not changed.
+        after: The observer after the status was applied.
+        observation: The status message, which is added to each event's evidence.
 
     Returns:
-        The completed events. Each replaces the event in its `completes`.
+        Completed copies of the events. The `completes` of each copy is the original event, which it replaces.
     """
     if after.report.status is None or after.node is None or not any(p.missing for p in state.pending_events.values()):
         return ()
@@ -118,12 +121,15 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
 
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
-    """Return the state with the events that another report may complete in its `pending_events`.
+    """Return the state with `pending_events` updated, so that later reports can be matched to these events.
+
+    Of the event types that a gateway can push, inferred events, incomplete events and peer changes are kept. The oldest
+    are dropped if there are too many.
 
     Args:
         state: The state after an observation.
         events: All events of that observation.
-        missing: What the pushed event among them lacks, from `fill_push`.
+        missing: What the pushed event among them lacks, from `fill_push`; "" for nothing.
     """
     kept: dict[PendingKey, PendingEvent] | None = None
     for event in events:

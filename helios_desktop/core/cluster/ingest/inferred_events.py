@@ -118,11 +118,11 @@ def from_report(
     node has already reported is left out.
 
     Args:
-        state: Has the other observers.
+        state: The cluster's state, in which other observers of the same node are looked up.
         before: The observer with the old report.
         after: The observer with the new report.
         observation: What changed the report.
-        is_push: The observation is an event itself, so no change of role, snapshot or metrics is inferred.
+        is_push: The server pushed the observation as an event, so no change of role, snapshot or metrics is inferred.
     """
     node, old, new = after.node, before.report, after.report
     if node is None:

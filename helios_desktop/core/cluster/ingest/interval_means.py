@@ -20,12 +20,16 @@ _MAX_ERROR: Final = 0.1
 
 
 def next_mean(known: IntervalMean, old: Stats | None, new: Stats) -> IntervalMean:
-    """Return the interval mean of one kind of RPC after another latency message.
+    """Derive the mean latency of one kind of RPC between two messages from their cumulative counts and averages.
 
     Args:
         known: The previous result; `IntervalMean()` at first.
         old: The statistics in the previous message of the same connection and process, if any.
         new: The statistics in the new message.
+
+    Returns:
+        The `known` for the next call. Its `mean_ms` is None until several pairs of messages have shown that the
+        statistics are cumulative, and if rounding makes the mean too imprecise.
     """
     digits = next((n for n in range(_MAX_DIGITS) if round(new.avg_value_ms, n) == new.avg_value_ms), _MAX_DIGITS)
     if old is None or not 0 < old.count <= new.count:  # a lower count can be a reset

@@ -36,11 +36,18 @@ class Adviser:
         return [step._replace(command=command(step.command), link=self.url(step.link)) for step in steps]
 
     def url(self, _link: str, /) -> str:
-        """Return the URL for a `Step.link`; "" if there are no instructions."""
+        """Return the URL of the instructions for an advice step. The base class returns "", for no URL.
+
+        Args:
+            _link: The `Step.link`: a `Procedure`, or a URL from a plugin's rule.
+        """
         return ""
 
     def blind_spot(self, _evidence: Evidence, /) -> str:
-        """Return what the monitor cannot see of this cluster, for `ClusterHealth.blind_spot`; "" for nothing."""
+        """Return a text for the user about what cannot be monitored, such as members without metrics.
+
+        The text becomes `ClusterHealth.blind_spot`. It is "" if nothing is missing, and always in this base class.
+        """
         return ""
 
     def missing_metrics(self, _observer: ObserverState, /) -> str:

@@ -253,12 +253,15 @@ class Rule:
 
     @property
     def incident_topic(self) -> str:
-        """The topic by which findings share an incident: `HEALTH`, unless the rule is about a standing condition."""
+        """The key that groups findings into incidents: findings with the same key share an incident.
+
+        A `Scope.CONDITION` rule without `disturbs` uses its `topic`, or else its `name`. All other rules use `HEALTH`.
+        """
         return (self.topic or self.name) if self.scope is Scope.CONDITION and not self.disturbs else HEALTH
 
     @property
     def has_duration(self) -> bool:
-        """Whether the sentence of a fault that is over has a place for its duration."""
+        """Whether `resolved`, the text template for a fault that is over, contains `{duration}`."""
         return "{duration}" in self.resolved
 
     def is_visible(self, facts: Facts, node: str) -> bool:
@@ -305,7 +308,10 @@ class Rule:
         ]
 
     def merge(self, findings: Iterable[Finding]) -> list[Finding]:
-        """Return findings of this rule with their headlines. Findings that differ only in their members are joined."""
+        """Merge this rule's findings that have the same `level` and `is_probable`, and add their headlines.
+
+        A merged finding has the members, texts and clues of all its parts, and their earliest `since_ns`.
+        """
         merged: dict[tuple[object, ...], Finding] = {}
         for found in findings:
             first = merged.setdefault((found.level, found.is_probable), found)

@@ -105,7 +105,7 @@ class Tokens:
         return replace(failure, diagnosis=failure.diagnosis or (refused if self.token else Diagnosis.LOGIN_REQUIRED))
 
     def clear(self) -> None:
-        """Forget the rejected token, so that the next one comes from a login."""
+        """Forget the access token, the refresh token and their deadlines, so that a new login is needed."""
         self.token = self.refresh_token = ""
         self.expires_ns = self.renew_ns = self._expires_soon_ns = self._received_ns = None
 
@@ -143,14 +143,17 @@ class _Request:
 
 
 class Authenticator:
-    """Decides how to fetch the next token: by refresh or login, one request at a time. The caller sends the requests.
+    """Decides how to fetch the next token: by refresh or login, one request at a time. It does no I/O.
+
+    Send the request that `fetch_token` returns. If the request still `is_current` when it ends, call `on_token` or
+    `on_failure`. The latter can return another request to send.
 
     Args:
         tokens: Is updated with each new token.
         first_path: A URL path to try before the known login paths; "" for none.
 
     Attributes:
-        path: Where the last login succeeded, "" before the first.
+        path: The URL path of the last successful login; "" before the first.
     """
 
     def __init__(self, tokens: Tokens, first_path: str) -> None:
@@ -163,7 +166,7 @@ class Authenticator:
 
     @property
     def is_busy(self) -> bool:
-        """Return whether a response is awaited."""
+        """Whether a login or token refresh request is waiting for its response."""
         return self._request is not None
 
     def is_current(self, number: int) -> bool:

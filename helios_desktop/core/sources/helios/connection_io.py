@@ -61,7 +61,10 @@ def parse_resume_cursor(text: str) -> ResumeCursor | None:
 
 @dataclass(frozen=True, slots=True)
 class Connect:
-    """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected or connecting."""
+    """The input for `Connection.step` to connect now, even during a backoff or after the server's rejection.
+
+    This input has no effect while connected or connecting.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -128,13 +128,15 @@ class Memory(Struct, frozen=True, gc=False):
 
 
 def read(memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]) -> Reading[Memory]:
-    """Return what one observation of a Helios gateway means. Invalid input raises no exception.
+    """Decode one observation of a Helios gateway, and return the updated memory and report in a `Reading`.
+
+    Invalid input raises no exception.
 
     Args:
-        memory: The memory from this observer's previous reading, or `Memory()`.
+        memory: The decoder's state: `Reading.memory` of the previous call for this gateway, or at first `Memory()`.
         report: The node's report so far.
         observation: A frame, a REST response, a sent message or a connection change; never a tick.
-        others: The memories of the cluster's other Helios observers.
+        others: The decoder's states for the cluster's other Helios gateways.
     """
     if observation.kind is Kind.FRAME:
         return _read_frame(memory, report, observation, others)

@@ -289,7 +289,10 @@ class HeliosSession:
         self._add_input(Connect())
 
     def skip_backoff(self) -> None:
-        """Connect now. Call this only during a backoff, when nothing was rejected."""
+        """Connect now instead of waiting for the next retry.
+
+        Call this only in `Phase.BACKOFF`: it calls `reconnect_now`, which would also retry a rejected login.
+        """
         self.reconnect_now()
 
     def disconnect(self) -> None:

@@ -35,13 +35,13 @@ class Unsubscribe(Struct, frozen=True, gc=False):
 
 
 class Ignored(Struct, frozen=True, gc=False):
-    """A valid message of an unknown type."""
+    """A client's well-formed WebSocket message whose `type` the gateway does not know."""
 
     type: str
 
 
 class Refused(Struct, frozen=True, gc=False):
-    """An invalid message. `reason` names the field."""
+    """The result of `decode_request` for a client's invalid message. `reason` is a text that says what is wrong."""
 
     reason: str
 

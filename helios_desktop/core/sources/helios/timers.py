@@ -115,7 +115,10 @@ class SocketLiveness:
 
     @property
     def close_ns(self) -> int | None:
-        """The epoch time from which closing is safe; None if the socket is still wanted, not yet open, or closing."""
+        """When to close an unwanted socket, in epoch nanoseconds; None if it is wanted, not yet open, or closing.
+
+        A socket that has received a message can be closed at once, otherwise `MIN_SOCKET_AGE_S` after it opened.
+        """
         if not self.is_unwanted or self.is_closing or self.opened_ns is None:
             return None
         return self.opened_ns + (0 if self.has_message else _MIN_SOCKET_AGE_NS)
@@ -166,9 +169,14 @@ class PollScheduler:
         return tuple(call for call in RestCall if call in self._denied and call in self.calls)
 
     def next_call(self, required: frozenset[RestCall]) -> ScheduledCall | None:
-        """Return the next request; None while one is in progress, or if there is nothing to poll.
+        """Return the next resource to request, and when it is due, which may be in the future.
 
-        `required` resources are polled too, even if the gateway has responded that it does not have them.
+        Args:
+            required: Resources to poll in addition to `calls`, even if they are paused, for example because
+                the gateway has responded that it does not have them.
+
+        Returns:
+            None while a request is in progress, or if there is nothing to poll.
         """
         calls = [call for call in RestCall if call in self.calls or call in required]
         if self._current is not None or not calls:
@@ -182,7 +190,10 @@ class PollScheduler:
         return ScheduledCall(call, max(due_ns(call), self._free_ns))
 
     def soonest(self, call: RestCall) -> ScheduledCall | None:
-        """Return when the rate limit allows this request, whatever else is due; None while one is in progress."""
+        """Return `call` with the earliest start time that the rate limit allows, ignoring the polling schedule.
+
+        Nothing is reserved or started. The result is None while any request is in progress.
+        """
         return None if self._current is not None else ScheduledCall(call, self._free_ns)
 
     def start(self, call: RestCall, token: str, now_ns: int) -> StartRead:

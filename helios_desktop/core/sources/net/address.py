@@ -79,7 +79,10 @@ class Address:
 
     @property
     def ssh_target(self) -> tuple[str, int]:
-        """Return the host and port in the path of an SSH address; ("", 0) if it has none."""
+        """The host and port of the server to reach from the SSH host; ("", 0) if the address names no such server.
+
+        For `ssh://bastion/10.0.0.1:2379`, this is ("10.0.0.1", 2379).
+        """
         return _split_ssh_location(self.path[1:]) if self.path else ("", 0)
 
     @property

@@ -54,6 +54,8 @@ class Credentials:
 class RefusedPasswords:
     """Prevents repeated logins with a refused password, because these lock the account.
 
+    Send each login through `log_in`, which remembers refusals. `allow` unblocks a password.
+
     All sessions of a program share one object: several gateways can check the same account.
     """
 

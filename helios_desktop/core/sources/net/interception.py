@@ -29,13 +29,14 @@ def page_title(body: str) -> str:
 
 
 def interception(status: int, location: str = "", host: str = "", *, is_foreign: bool) -> Failure | None:
-    """Return the failure for a response of a proxy; None if the response does not show that there is one.
+    """Return a failure if an HTTP response seems to come from a proxy or another web server; otherwise None.
 
     Args:
         status: The HTTP status of the response.
         location: The `Location` header. Only its scheme and host are shown, since the rest can contain a secret.
         host: The host that got the request if the request was unencrypted; otherwise "".
-        is_foreign: The server does not send responses of this form, such as web pages.
+        is_foreign: The response has a form that the expected server never sends, such as a web page. If False,
+            only redirects, 407 and 511 count.
     """
     text = status_text(status)
     if 300 <= status < 400:

@@ -57,12 +57,15 @@ _REFUSED_SSH_LOGINS: Final = frozenset({Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Ca
 class Backoff:
     """Computes when to retry: exponential backoff with full jitter.
 
+    Call one of the `after_*` methods when an attempt fails, and then wait until `retry_ns`.
+
     Args:
         rng: The source of the jitter.
 
     Attributes:
-        retry_ns: When the next attempt starts, by the clock of `now_ns`; 0 until one is scheduled.
-        failures: How many attempts have failed in a row.
+        retry_ns: When the next attempt starts, on the clock of the `now_ns` passed to these methods; 0 until an
+            attempt is scheduled.
+        failures: How many attempts have failed in a row. The caller sets it to 0 to reset the backoff.
     """
 
     def __init__(self, rng: random.Random) -> None:
@@ -100,17 +103,21 @@ class Backoff:
 
 
 class Retries:
-    """Decides when the sessions of one cluster try again after a rejection, in window, commands and recorder alike.
+    """Schedules the retries of one cluster's rejected sessions.
 
-    Only a password that the server itself has refused, and a question that the user has declined, are never repeated.
-    Logins that may count towards a lock-out take turns, with long pauses, because the members of a cluster have the
-    same accounts or the same jump host. As soon as one of them works, the others follow.
+    Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
+
+    A password that the server itself refused and a cancelled SSH login are never retried. Logins that may lock an
+    account are retried one at a time, with long pauses, because the members share their accounts or their jump host.
+    When one such login succeeds, the others become due.
 
     Args:
-        has_user: Somebody sees the first attempt, so a login that has never worked waits for them.
+        has_user: Whether the program is interactive. If so, setup errors such as a refused SSH login are retried only
+            after some session has connected.
 
     Attributes:
-        waiting: The retry time per rejected session, on the clock of `now_ns`; None if it waits for the user.
+        waiting: The retry time by session name, in nanoseconds of the monitor's steady clock; None if the session waits
+            for the user.
     """
 
     def __init__(self, *, has_user: bool) -> None:
@@ -180,7 +187,11 @@ def _doubled_ns(first_s: float, attempt: int, max_s: float) -> int:
 
 
 def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
-    """Return whether the server itself has refused the password, or the user has declined to log in."""
+    """Return whether a rejected login must not be retried automatically.
+
+    This is the case if the server itself refused the password (`BAD_CREDENTIALS` without a diagnosis), or the user
+    cancelled the SSH login.
+    """
     return cause is Cause.SSH_CANCELLED or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 
 

@@ -131,7 +131,11 @@ class NatsConnection:
         self.error: Exception | None = None
 
     def connected(self) -> NatsClient:
-        """Return the client. Raises OSError while it is disconnected, since it would send old messages later."""
+        """Return the NATS client, after checking that it is connected.
+
+        Raises:
+            ConnectionResetError: The client is disconnected, and would send messages late, after reconnecting.
+        """
         if not self.client.is_connected:
             raise ConnectionResetError("not connected")
         return self.client

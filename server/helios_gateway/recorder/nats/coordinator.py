@@ -47,7 +47,9 @@ _log = logging.getLogger(__name__)
 
 
 class Peers:
-    """The other recorders that are alive. Times are by the monotonic clock of this process.
+    """Tracks which other recorders are alive.
+
+    Pass each presence from NATS to `renew`, and call `expire` every `RENEWAL_S`.
 
     Attributes:
         live: What each recorder has published, by the recorder's name.
@@ -91,17 +93,21 @@ class Peers:
 
 
 class Coordinator:
-    """Divides the clusters with the other recorders through NATS, and watches this recorder's share.
+    """Agrees with other recorder processes, through NATS, on which recorder monitors which clusters.
+
+    Create one coordinator per process, and serve its `clusters`. Running any of these clusters starts `run`,
+    which connects to NATS and monitors the clusters assigned to this recorder. If NATS is unavailable, this
+    recorder monitors all clusters.
 
     Args:
         access: The servers of NATS and the login.
         configs: All clusters that this recorder can watch.
         settings: The file with the alert settings and the retention limits.
-        address: Where this recorder listens, which distinguishes it from other recorders on its machine.
+        address: The `HOST:PORT` on which this recorder listens. It is only used to make `name` unique.
 
     Attributes:
         name: This recorder's name in NATS.
-        clusters: The clusters by their names in NATS, in the order of `configs`.
+        clusters: A `SharedCluster` per configuration, keyed by `shared_name(config.name)`, in the order of `configs`.
         problem: Why NATS cannot be used, and what to do; "" if it can be used. The text contains addresses.
         is_starting: Whether the other recorders are still unknown.
     """

@@ -33,9 +33,10 @@ _log = logging.getLogger(__name__)
 
 
 class SharedAlerts:
-    """Keeps the log of a notifier and its key in NATS equal.
+    """Synchronises a `Notifier`'s log of sent alerts with other recorders, through one key in NATS.
 
-    A write needs no lock: each watcher merges every value, and writes again if the value lacks something.
+    Enter `sharing`, then call `check` regularly, and pass each new value of the key to `receive`. A write needs no
+    lock: each watcher merges every value, and writes again if the value lacks something.
 
     Args:
         bucket: The bucket of the notification logs.

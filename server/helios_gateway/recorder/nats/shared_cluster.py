@@ -117,7 +117,11 @@ class SharedCluster(ObservedCluster):
         return self._runs("alerts")
 
     def standing(self) -> Standing:
-        """Return whether this recorder knows the cluster's current state, and took it on over `WARM_S` ago."""
+        """Return how well this recorder knows the cluster.
+
+        In the result, `has_data` means that the recorder knows the cluster's current state, and `is_warm` that
+        the recorder became responsible for the cluster more than `WARM_S` seconds ago.
+        """
         monitor = self._monitor
         has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
         return Standing(has_data, time.monotonic() - self._mine_since_s > WARM_S)

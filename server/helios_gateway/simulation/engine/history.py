@@ -84,7 +84,7 @@ class RunHistory:
 
 
 class RpcTimings:
-    """Round-trip times of one type of RPC to one peer."""
+    """Collects the round-trip times of one type of RPC to one peer. Fill it with `add`; read it with `to_record`."""
 
     def __init__(self) -> None:
         self.count = self.error_count = 0
@@ -135,7 +135,11 @@ def _percentile(sorted_values: list[float], fraction: float) -> float:
 
 
 class PeerTimings:
-    """Round-trip times of all RPCs to one peer."""
+    """Collects the round-trip times of all RPCs to one peer, with one `RpcTimings` per type of RPC.
+
+    The caller updates the attributes directly, and reads the statistics with `to_record`. The totals take
+    their durations from `recent`, so each round trip must also be appended there, in seconds.
+    """
 
     def __init__(self) -> None:
         self.append_entries = RpcTimings()
@@ -169,7 +173,11 @@ class PeerTimings:
 
 
 class RoundTrips:
-    """Measures the round trips of all requests since the process started."""
+    """Measures the RPC round trips from one simulated node to each peer since the node started.
+
+    Report the traffic with `request_sent`, `reply_received` and `connection_refused`. Call `expire`
+    regularly, and read the statistics with `to_record`.
+    """
 
     def __init__(self) -> None:
         self._peers: dict[str, PeerTimings] = {}

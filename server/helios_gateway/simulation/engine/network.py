@@ -62,7 +62,12 @@ class NetworkProfile(Struct, frozen=True):
 
 
 class Network:
-    """Decides when a message arrives, if at all. Faults add to the profile until they are healed."""
+    """The simulated network between the nodes. It delivers nothing itself: call `arrivals` for each message.
+
+    Args:
+        profile: The normal behaviour of all links. Injected partitions, delays and losses add to it until `heal`.
+        rng: The source of randomness for jitter, loss and duplication.
+    """
 
     ALL_NODES = ""
     """Instead of a node's name: the fault applies to all links."""
@@ -110,7 +115,7 @@ class Network:
         return (at_s,)
 
     def transfer_s(self, size_bytes: int) -> float:
-        """Return how long it takes to transfer this much data, without the delay."""
+        """Return the simulated seconds that `size_bytes` take at the network's bandwidth, excluding latency."""
         return size_bytes / self._profile.bytes_per_s
 
     def partition(self, nodes: frozenset[str], others: frozenset[str], *, one_way: bool) -> None:

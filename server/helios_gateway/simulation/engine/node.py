@@ -282,7 +282,7 @@ class SimulatedNode:
         self._add_event(StateChanged(now, self.id, str(old), str(new), term))
 
     def configuration_changed(self, old: Configuration, new: Configuration) -> None:
-        """Report which peers were added and removed."""
+        """Add a `PeerChanged` event to the simulation for each voter that was added or removed, except this node."""
         now = self._event_queue.now
         for event_type, peers in (
             ("added", [peer for peer in new.voters if peer not in old.voters]),
@@ -297,7 +297,10 @@ class SimulatedNode:
         self._on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
-        """Write the snapshot at the speed of the disk."""
+        """Schedule the end of a simulated snapshot write, according to its size and the speed of the disk.
+
+        `Raft` calls this when it begins a snapshot.
+        """
         self._snapshot_started_s = now = self._event_queue.now
         duration_s = SNAPSHOT_SETUP_S + self.disk_delay_s + snapshot.size_bytes / self._disk_bytes_per_s
         self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))

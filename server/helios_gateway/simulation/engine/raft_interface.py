@@ -63,7 +63,15 @@ class RaftSnapshot(Struct, frozen=True):
 
 
 class RaftLog:
-    """The entries from `base_index + 1` to `last_index`. Earlier entries have been compacted."""
+    """The in-memory log of a simulated Raft server. It starts empty, and the first entry has index 1.
+
+    Attributes:
+        entries: The entries from `base_index + 1` to `last_index`.
+        base_index: The index of the last compacted entry; 0 if nothing was compacted.
+        base_term: The term at `base_index`.
+        last_index: The index of the newest entry; `base_index` if `entries` is empty.
+        last_term: The term at `last_index`.
+    """
 
     def __init__(self) -> None:
         self.entries: list[LogEntry] = []
@@ -355,7 +363,7 @@ class NodeEnvironment(Protocol):
         """Send a request. The network may drop, delay or duplicate it."""
 
     def send(self, message: Reply | TimeoutNow) -> None:
-        """Send a message that has no reply, over the same network."""
+        """Send a message to which no reply is expected. The network may drop, delay or duplicate it."""
 
     def role_changed(self, old: RaftState, new: RaftState) -> None:
         """Handle a change of the server's role."""
@@ -367,7 +375,10 @@ class NodeEnvironment(Protocol):
         """Handle entries that this server has committed and applied as leader."""
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
-        """Write a snapshot to disk, then call `Raft.finish_snapshot`."""
+        """Begin to write a snapshot to disk.
+
+        Call `Raft.finish_snapshot` when the write is complete, but never from within this method.
+        """
 
     def snapshot_installed(self, snapshot: RaftSnapshot) -> None:
         """Handle a snapshot that the server has installed from its leader."""

@@ -94,7 +94,11 @@ class Simulation:
         self._cluster.events.clear()
 
     def start_random_faults(self) -> None:
-        """Inject random faults from now on, into a simulation that was calm."""
+        """Inject random faults from now on.
+
+        Call this at most once, and only if the simulation was created with `is_calm`. Each call adds another
+        schedule of faults.
+        """
         Chaos(self._cluster, random.Random(f"{self._seed} life"))
 
     @property
