@@ -103,8 +103,7 @@ class Bar:
 
 def _periods(summary: RangeSummary) -> Iterator[Period]:
     for part in summary.sessions:
-        during = (row for row in summary.incidents if row.is_disturbance and row.end_ns > part.since_ns)
-        marks = tuple(IncidentMark(row.incident, 0) for row in during)
+        marks = tuple(IncidentMark(row.incident, 0) for row in summary.incidents if row.end_ns > part.since_ns)
         yield Period(part.since_ns, part.until_ns, structs.replace(part.end, role_spans=part.roles), {}, marks)
 
 

@@ -7,8 +7,6 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.incidents.grouping import open_incident_events
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, incident_rows, open_rows
-from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.event import Event
@@ -65,12 +63,6 @@ class ReportedIncident(NamedTuple):
     def end_ns(self) -> int:
         """When the incident was over, or was last observed, in nanoseconds since the epoch."""
         return self.incident.until_ns or self.row.last_ns
-
-    @property
-    def is_disturbance(self) -> bool:
-        """Whether any fault of the incident is not a mere `Scope.CONDITION`, such as an expiring certificate."""
-        causes = (fault.cause for fault in self.incident.faults)
-        return any(cause not in RULES or RULES[cause].scope is not Scope.CONDITION for cause in causes)
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,8 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_intervals, role_intervals
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import LOST
@@ -106,8 +108,10 @@ def _parts(node: str, period: Period) -> list[Part]:
 
 def _with_cause(part: Part, node: str, period: Period) -> Part:
     for incident, _number in reversed(period.incidents):
-        if faults := incident.faults_of(node, part.since_ns, part.until_ns):
-            return part._replace(word=faults[-1].cause_text, incident=incident)
+        for fault in reversed(incident.faults_of(node, part.since_ns, part.until_ns)):
+            # A condition, such as a nearly full database, does not explain why the member is lost.
+            if fault.cause not in RULES or RULES[fault.cause].scope is not Scope.CONDITION:
+                return part._replace(word=fault.cause_text, incident=incident)
     return part
 
 

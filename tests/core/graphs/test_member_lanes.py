@@ -48,7 +48,8 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
             "removed late": (follower, role(None, 70)),
         },
     )
-    periods = [Period(10, 100, state, {}, (IncidentMark(stop, 1),))]
+    unrelated = incident_of("member_lists_differ", ["node2"], 35, 90)
+    periods = [Period(10, 100, state, {}, (IncidentMark(stop, 1), IncidentMark(unrelated, 2)))]
     leads = leader_lane(periods, 20)
     assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
     assert leader_lane(periods, 55) == leads[1:]
