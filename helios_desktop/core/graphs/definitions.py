@@ -377,10 +377,14 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the graphs of latency without percentiles, the built-in graphs, and the graphs that rules declare.
+    """Return all graphs of a source except those of custom metrics. Several can have the key `LATENCY`.
+
+    First come the `range_graphs` (average, minimum and maximum latency), then the `standard_graphs` (including p99
+    latency), and then the `measured_graphs`, which rules declare.
 
     Args:
-        keys: The keys of all known series. Only the built-in graphs are returned without a matching series.
+        keys: The keys of all known series. The standard graphs are always returned, the others only if they have a
+            series.
     """
     return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
 

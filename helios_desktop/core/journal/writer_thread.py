@@ -222,8 +222,8 @@ class Opening(Enum):
     """
 
     RECORDING = auto()
-    BUSY = auto()  # another process records this cluster
-    FAILED = auto()  # the status has the reason; it will try again
+    BUSY = auto()
+    FAILED = auto()
 
 
 @dataclass(frozen=True)

@@ -139,7 +139,22 @@ class Cause(StrEnum):
 
 
 class Diagnosis(StrEnum):
-    """What exactly is wrong, if more is known than the `Cause`. It is set where the error arrives."""
+    """What exactly is wrong, if more is known than the `Cause`. It is set where the error arrives.
+
+    The `NODE_` values are about a node that is reached over SSH, and its own programs and certificate files.
+
+    Attributes:
+        REPLACED: The address has worked before, and now something other than the server responds there.
+        WEB_PAGE: A web page arrived in place of the API's response.
+        UNKNOWN_ISSUER: The CA of the server's certificate is not among the trusted ones.
+        CLIENT_CERTIFICATE_FOR_SERVERS: The certificate does not allow client authentication.
+        NODE_CERTIFICATE_UNUSABLE: The node's client certificate cannot be loaded, or was rejected.
+        NODE_DISTRUSTS_SERVER: The server's certificate cannot be verified with the node's CA.
+        SSH_OF_WINDOWS: This machine runs Windows, whose ssh cannot share a connection.
+        SSH_UNKNOWN_HOST: The host name cannot be resolved. This is not about the host key.
+        SSH_SESSION_LIMIT: sshd refused another session.
+        REVISION_COMPACTED: The server no longer has the requested revision.
+    """
 
     NONE = ""
     PORT_WITHOUT_TLS = auto()
@@ -154,7 +169,7 @@ class Diagnosis(StrEnum):
     TOKEN_REFUSED = auto()
     NEW_TOKEN_REFUSED = auto()  # a login has just issued it
     UPGRADE_REFUSED = auto()  # the login has worked, but the request for a WebSocket has not
-    REPLACED = auto()  # the address has worked, and now something else responds there
+    REPLACED = auto()
     LOGIN_INTERCEPTED = auto()  # a proxy has refused the login, or has replaced the server's refusal
     BAD_GATEWAY = auto()  # a reverse proxy does not reach the server
     WEB_PAGE = auto()

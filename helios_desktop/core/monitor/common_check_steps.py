@@ -224,7 +224,10 @@ class WatchedSession:
         return session
 
     async def wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
-        """Wait until `holds()` is true, testing it after each change of the session. Return False on timeout."""
+        """Wait until `holds()` is true, for at most `timeout_s`, and return whether it is true then.
+
+        It is tested at once, after each change of the session, and once more at the end.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while not holds():

@@ -50,7 +50,7 @@ class FailureKind(IntEnum):
 
     CREDENTIALS_REFUSED = auto()
     NOT_ADMIN = auto()
-    PLAIN_TEXT = auto()  # a secret would be sent unencrypted
+    PLAIN_TEXT = auto()
     NO_STATUS = auto()
     CANNOT_CONNECT = auto()
 

@@ -48,9 +48,13 @@ _SYMBOLS.update(ROLE_SYMBOLS.items())
 class ConnectionTest(QWidget):
     """The connection test at the right of the Connect dialog. The dialog places `button` and `copy`.
 
+    `button` cancels a running test. Otherwise it only emits `requested`, and the owner must call `start` with the
+    configuration. `changed` reports each new `summary`. `ssh_requested` means that the user clicked the offer of SSH.
+
     Args:
         tasks: Runs the test.
-        run_check: Carries out a test, such as `ClusterCheck.run`.
+        run_check: Is called with the `ClusterCheck` that `start` creates, and awaited. An example is the unbound
+            method `ClusterCheck.run`.
 
     Attributes:
         check: The test that runs or has ended; None if there is none for what is entered now.

@@ -31,13 +31,17 @@ _MAX_ROWS: Final = 10_000
 class Page(NamedTuple):
     """The loaded part of the timeline, and totals of the whole timeline.
 
+    The query is the `Query` of the `Pager`. It selects kinds of rows, and has a filter.
+
     Attributes:
         rows: Consecutive rows that match the query, newest first.
         groups: The same rows, with repeats grouped.
-        has_older: More rows may exist before `rows`.
-        has_newer: More rows may exist after `rows`.
-        unseen: How many of the newest `STEP` rows are left out because the list is held still.
-        counts: The number of all rows that match the filter, by kind, except periodic messages.
+        has_older: There may be rows older than the last of `rows`.
+        has_newer: There may be rows newer than the first of `rows`.
+        unseen: How many new rows match the query but were not added, so that the list does not move (`Pager.held`).
+            At most `STEP` (100) are counted.
+        counts: The number of all rows that match the filter, by kind, even if the query does not select that kind.
+            Periodic messages are not counted.
         incidents: All incidents, oldest first, regardless of the filter.
         notes: All notes, regardless of the filter.
         elections: The number of elections that match the filter.

@@ -129,7 +129,7 @@ class Symbol(QLabel):
 
 
 class Badge(QLabel):
-    """A small framed label for a word such as PROD or DEMO."""
+    """A small framed label for a word such as PROD or DEMO. Use `show_text`: `setText` alone draws no frame."""
 
     def __init__(self) -> None:
         super().__init__(textFormat=Qt.TextFormat.PlainText, indent=0)

@@ -226,12 +226,12 @@ class Relation(IntEnum):
         END: The nearby event ended what the inspected event began.
     """
 
-    AROUND = 0  # only at about the same time
-    BASIS = 1  # the other event was inferred from this one's observation
-    CONSEQUENCE = 2  # this event was inferred from the other one's observation
-    TOGETHER = 3  # both are from the same observation
-    BEGINNING = 4  # this event began what the other one ended
-    END = 5  # this event ended what the other one began
+    AROUND = 0
+    BASIS = 1
+    CONSEQUENCE = 2
+    TOGETHER = 3
+    BEGINNING = 4
+    END = 5
 
 
 class RelatedEvent(Struct, frozen=True, gc=False):

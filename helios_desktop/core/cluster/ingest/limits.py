@@ -25,6 +25,9 @@ T = TypeVar("T")
 def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
     """Return the reading with safe names, and with its custom metrics cut to `MAX_METRICS_BYTES`.
 
+    `safe_name` is applied to the IDs and addresses of members, the cluster ID, the version, and the kinds of alarms and
+    RPCs, so that they have no line breaks or escape sequences. The largest metrics are dropped first.
+
     Args:
         before: The observer's previous report.
         reading: The new reading. With too many members or alarms, it is marked as malformed and gets `before` as its

@@ -43,9 +43,9 @@ class Scope(Enum):
         CONDITION: Independent of the causes. It gets an incident of its own, unless `Rule.disturbs` is set.
     """
 
-    CAUSE = auto()  # it disturbs the cluster. A member has one cause at a time: that with the lowest rank
-    EFFECT = auto()  # it blames no member, and is named only if no cause accounts for it
-    CONDITION = auto()  # it is independent of the causes. Unless it `disturbs`, it has an incident of its own
+    CAUSE = auto()
+    EFFECT = auto()
+    CONDITION = auto()
 
 
 class ToolQuery(StrEnum):
