@@ -6,7 +6,6 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.event_types import topic_of
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
@@ -84,12 +83,8 @@ class SimulatedFake:
 
     def _see(self, notice: Notice) -> None:
         match notice:
-            case NodeEvent(str(node), StateChange() as body):
-                self._frame(node, "state_change", body)
-            case NodeEvent(str(node), PeerChange() as body):
-                self._frame(node, "peer_change", body)
-            case NodeEvent(str(node), Snapshot() as body):
-                self._frame(node, "snapshot", body)
+            case NodeEvent(str(node), body):
+                self._frame(node, notice.message_type, body)
             case NodeStopped(node) | NodeStarted(node):
                 self._status(node)
             case _:
