@@ -60,7 +60,7 @@ def polyline(samples: Sampled, start_s: float, end_s: float, columns: int) -> Po
         start_s: The start of the range, in seconds since the epoch.
         end_s: The end of the range, which is included.
         columns: The width of the graph in pixels. With more than two samples per column, each column keeps its lowest
-            and its highest sample, so that no peak is lost.
+            and its highest sample, so that no peak is lost. A gap narrower than a column does not break the line.
 
     Returns:
         Times as `x` and values as `y`, not pixels. They share no memory with the series.
@@ -73,6 +73,8 @@ def polyline(samples: Sampled, start_s: float, end_s: float, columns: int) -> Po
     x, y = times[first:last], samples.values[first:last]
     gaps = np.searchsorted(x, samples.breaks_s)
     gaps = gaps[(gaps > 0) & (gaps < len(x))]
+    # A night of elections would otherwise be thousands of pieces, each too narrow to be drawn as a line.
+    gaps = gaps[(x[gaps] - x[gaps - 1]) * columns >= end_s - start_s]
     if len(x) > 2 * columns > 0 and end_s > start_s:
         column_s = (end_s - start_s) / columns
         # The columns do not move with the view, so that the line does not flicker.

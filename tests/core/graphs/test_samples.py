@@ -54,10 +54,11 @@ def test_no_line_crosses_a_gap() -> None:
     assert line.joins.tolist() == [True, True, True, False, True, True, True, True, True, False]
 
 
-def test_downsampling_keeps_peaks_and_gaps() -> None:
+def test_downsampling_keeps_peaks_and_the_gaps_that_can_be_seen() -> None:
     values = [1.0] * 5000
     values[1234], values[3456] = 99.0, -5.0
-    line = polyline(series(values, gap_before=frozenset({2500})), 1000, 6000, 100)
+    elections = series(values[:2500], gap_before=frozenset(range(10, 2500, 10)))
+    line = polyline(joined([elections, series(values[2550:], start_s=3550)]), 1000, 6000, 100)
     assert len(line.x) <= 2 * 103
     assert line.y.max() == 99.0
     assert line.y.min() == -5.0
