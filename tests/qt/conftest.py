@@ -12,7 +12,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.loop import new_loop
-from helios_desktop.qt.style.theme import DARK, load_fonts
+from helios_desktop.qt.style.theme import DARK, apply_colours, load_fonts
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import RealCluster
@@ -107,7 +107,8 @@ async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeClus
 
 @pytest.fixture
 def view(qapp: QApplication) -> ViewContext:
-    """Return a context that shows nothing."""
+    """Return a context that shows nothing, in the dark theme whatever an earlier test has left."""
+    apply_colours(qapp, DARK)
     return ViewContext(DARK, TimeStyle.UTC)
 
 
