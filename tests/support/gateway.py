@@ -78,11 +78,14 @@ async def serving(
     is_calm: bool = True,
     accounts: Accounts = DEMO_ACCOUNTS,
     limits: Limits = SLOW,
-    speed: float = 1.0,
+    speed: float = 0.0,
     is_logged_in: bool = True,
     **options: Any,
 ) -> AsyncIterator[Served]:
-    """Serve a simulation; other arguments are fields of `AccessRules` and `GatewayOptions`."""
+    """Serve a simulation; other arguments are fields of `AccessRules` and `GatewayOptions`.
+
+    Without a `speed`, the simulation stands still, so that a slow test does not receive messages that it did not cause.
+    """
     clock = Clock()
     rules = AccessRules(**{name: options.pop(name) for name in [*options] if name in AccessRules.__slots__})
     cluster = SimulatedCluster(Simulation(seed=seed, is_calm=is_calm), now_ns=clock, speed=speed)

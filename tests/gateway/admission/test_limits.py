@@ -4,6 +4,7 @@ import asyncio
 import logging
 import socket
 import struct
+import time
 
 import pytest
 from msgspec.structs import replace
@@ -76,6 +77,7 @@ async def test_new_sockets_of_an_address_are_counted_for_all_users() -> None:
 
 
 async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.LogCaptureFixture) -> None:
+    started_s = time.monotonic()
     async with serving(limits=replace(SLOW, connects_per_s=0.01, connects_burst=5)) as served:
         port = served.gateway.ports["node1"].number
         async with witness(served):
@@ -84,8 +86,9 @@ async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.
             assert [b" 404 " in answer for answer in answers] == [True] * 4 + [False] * 10
             head, _, body = answers[-1].partition(b"\r\n\r\n")
             assert head.startswith(b"HTTP/1.1 429 Too Many Requests\r\n")
-            assert b"\r\nRetry-After: 100" in head
-            assert body == b"Too many new connections: try again in 100 s\n"
+            wait_s = int(head.partition(b"\r\nRetry-After: ")[2].split()[0])
+            assert 100 - (time.monotonic() - started_s) <= wait_s <= 100
+            assert body == b"Too many new connections: try again in %d s\n" % wait_s
         assert served.gateway.metrics.refused["connect_rate"] == 10
     assert logged(caplog, "127.0.0.1: too many new connections") == 1
 

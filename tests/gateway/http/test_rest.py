@@ -174,6 +174,7 @@ async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served)
         text = (await ask(served, "GET", "/admin/cluster/uptime", headers=served.headers))[1]
         return int(json.loads(text)["current_uptime_ms"])
 
+    await served.fault(fault="speed", factor=1)
     await served.fault(fault="pause")
     before = await uptime_ms()
     await asyncio.sleep(0)

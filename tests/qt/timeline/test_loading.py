@@ -14,6 +14,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
@@ -233,6 +234,7 @@ async def test_file_follows_both_ends_of_the_chosen_range(recorded: FakeCluster,
     assert (await driver.listed(), driver.selected) == ([202, 201], [driver.events[201]])
 
 
+@pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
 async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
     recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
 ) -> None:
