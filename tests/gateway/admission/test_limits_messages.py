@@ -8,6 +8,8 @@ import aiohttp
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.model.messages import PeerChange
+from helios_gateway.backend import NodeEvent
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
 from tests.support.gateway import SLOW, Served, ping, serving
@@ -101,7 +103,8 @@ async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, top
         assert (error["type"], error["prev"]) == ("error", first["seq"])
         assert f"data.{topic}" in error["data"]["error"]
         # The old subscription remains.
-        await served.fault(fault="add")
+        served.gateway.hub.publish(NodeEvent("node1", PeerChange("node4", "added", "")))
+        assert (await ws.receive_json(timeout=60))["type"] == "peer_change"
         assert served.gateway.metrics.abused["malformed"] == 1
 
 

@@ -176,8 +176,8 @@ async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served)
 
     await served.fault(fault="speed", factor=1)
     await served.fault(fault="pause")
-    before = await uptime_ms()
-    await asyncio.sleep(0)
+    before, tick_s = await uptime_ms(), served.gateway.cluster.last_tick_s
+    await until(lambda: served.gateway.cluster.last_tick_s != tick_s)
     assert await uptime_ms() == before
     await served.fault(fault="step", seconds=7.5)
     assert await uptime_ms() == before + 7500

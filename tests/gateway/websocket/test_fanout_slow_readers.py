@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import ssl
+from functools import partial
 from typing import Any
 
 import pytest
@@ -36,6 +37,10 @@ async def stall(served: Served) -> int:
             if metrics.delivered == before:
                 return result
     raise AssertionError
+
+
+def has_reported(served: Served, lost: int) -> bool:
+    return served.gateway.metrics.lost == lost
 
 
 def changes(messages: list[dict[str, Any]]) -> int:
@@ -114,10 +119,13 @@ async def test_client_that_never_reads_is_closed_without_affecting_others() -> N
 async def test_slow_client_is_closed_in_time_without_new_messages() -> None:
     async with serving(limits=HASTY) as served:
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
-            result = await stall(served)
-            await until(lambda: served.gateway.hub.client_count("node1") == 0)
+            published = stalls = 0
+            while served.gateway.hub.client_count("node1"):  # it recovers if the system's buffers take more after all
+                published += await stall(served)
+                stalls += 1
+                await until(partial(has_reported, served, lost=stalls))
             messages, code, _ = await stuck.rest()
-            assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4408, result)
+            assert (code, messages[-1]["data"]["lost"], changes(messages)) == (4408, 1, published - stalls)
 
 
 async def test_dropped_messages_are_reported_before_any_close() -> None:
