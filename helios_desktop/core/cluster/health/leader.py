@@ -35,8 +35,9 @@ class Leadership(Struct, frozen=True, gc=False):
 def find_leadership(evidence: Evidence) -> Leadership:
     """Determine from the members' reports whether the cluster has a leader, which member it is, and its term.
 
-    The member that claims the highest term is chosen, unless it was deposed or cannot commit. Without such a
-    member, the followers' reports decide. In the result, `exists` is None if the reports are insufficient.
+    Members that claim to lead are tried from the highest term down. The first that was not deposed and may be able
+    to commit is chosen. If it cannot commit but a majority follows in its term, a leader exists, and is named only
+    with `gets_no_responses`. Otherwise the followers' reports decide; `exists` is None if they are insufficient.
     """
     voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
     # A member that became leader without naming its term is in the latest one.
