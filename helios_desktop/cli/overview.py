@@ -82,7 +82,7 @@ def _member_status(member: MemberHealth, state: ClusterState) -> str:
     if member.is_lost:
         return f"✖ {label or member.reachability}"
     node = state.nodes.get(member.id)
-    parts = [state.role_text(member.role)]
+    parts = [member.other_role or state.role_text(member.role)]
     if node is not None and not node.is_stale and node.term is not None:
         parts.append(f"term {node.term}")
     # Without the number, which changes each second.

@@ -129,6 +129,7 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
             for part in ("connection", "traffic", "freshness"):
                 observer.update(observer.pop(part, {}))
             observer.pop("rate_hz", None)  # only the rate of each topic is still computed
+            (observer["memory"] or {}).pop("ping_ns", None)  # several pings can now be under way
             for sample in observer.get("rate_samples", ()):
                 sample.pop("messages", None)
             for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored

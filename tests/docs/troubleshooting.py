@@ -86,6 +86,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.SERVER_CLOSED,
             Cause.SILENT,
             Cause.UPDATE_NEEDED,
+            Cause.SLOW_LINK,
             Cause.TOO_SLOW,
             Cause.TOO_MANY,
             Cause.MESSAGE_TOO_BIG,

@@ -72,7 +72,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
     fake.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
     assert replaying.panels.nodes.cards["node1"].card.state == "Leader"
-    assert replaying.panels.header.live.text().startswith("Now: node1 is unreachable")
+    assert replaying.panels.header.live.text().startswith("Now: node1 does not respond")
 
 
 @pytest.mark.slow
@@ -234,6 +234,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, fake: Fa
 async def test_arrow_keys_select_a_time_and_leave_the_range(replaying: MainWindow) -> None:
     replay, graphs = replay_of(replaying), drawn(replaying.panels.charts)
     graphs.setFocus()
+    replaying.pacer.refresh()
     before_ns, visible = replay.now_ns(), graphs.visible_ns()
     QTest.keyClick(graphs, Qt.Key.Key_Left)
     await until(lambda: replay.now_ns() == replaying.view.navigator.selected_ns)

@@ -176,21 +176,25 @@ def _figures(view: ViewState, members: list[MemberHealth]) -> list[_Figures]:
 
 
 def _name_and_role(view: ViewState, member: MemberHealth, width: int) -> Content:
-    symbol, word = _SYMBOLS.get(member.role, "●"), view.state.role_text(member.role)
+    symbol, word = _SYMBOLS.get(member.role, "●"), view.state.role_word(member)
     colour = symbol_colour = ACCENT if member.role is Role.LEADER else MUTED
     if member.is_lost:
-        symbol, word, colour, symbol_colour = "✕", member.lost_text, CRITICAL, CRITICAL
+        symbol, word, colour, symbol_colour = "✕", _lost_word(member), CRITICAL, CRITICAL
     elif view.has_problem(member):
         symbol, symbol_colour = "▲", WARNING
     name = left((view.name_of(member.id, width), BOLD), width)
-    return line((symbol, symbol_colour), " ", name, "  ", left((word.capitalize(), colour), 11))
+    return line((symbol, symbol_colour), " ", name, "  ", left((word, colour), 11))
+
+
+def _lost_word(member: MemberHealth) -> str:
+    return "Unreachable" if member.silence else member.lost_text  # “Not responding” does not fit into the column
 
 
 def _absence(view: ViewState, member: MemberHealth) -> str:
     """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
     node = view.state.nodes[member.id]
     if member.is_lost:
-        cause = "Not taking part" if member.label in ("", member.lost_text) else member.label
+        cause = "Not taking part" if member.label in ("", _lost_word(member)) else member.label
         return cause if member.took_part_ns is None else f"{cause} since {time_text(member.took_part_ns, None)}"
     if member.role is Role.UNKNOWN and (node.is_stale or not view.is_live):
         return "No data" if node.reported_ns is None else f"No data for {age_text(view.now_ns - node.reported_ns)}"

@@ -122,8 +122,9 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         idle_text = "The cluster has a leader." if incident.outages else "The cluster has a leader, and seems idle."
         writes_text = idle_text if health.writes is Writes.IDLE else health.writes_text
         rule = RULES.get(incident.cause)
+        is_stopped = health.writes is Writes.STOPPED or any(outage.is_probable for outage in incident.outages[-1:])
         is_redundant = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
-            health.writes is Writes.STOPPED and incident.worst_outage and incident.outages[-1].ended_ns is None
+            is_stopped and incident.worst_outage and incident.outages[-1].ended_ns is None
         )
         is_complete = health.writes is Writes.WORKING or is_redundant
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"

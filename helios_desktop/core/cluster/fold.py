@@ -32,6 +32,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
     gap_event,
     gaps_after,
     is_failure_a_gap,
+    slow_link_event,
 )
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported, sample_resting
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
@@ -174,6 +175,8 @@ def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
     """Return the state with the new observer, and the events of its connection, its gaps and its subscription."""
     state, before, after, reading, change, observation = update
     events = [] if change is None else _connection_events(state, before, change, observation)
+    if after.is_late and not before.is_late:
+        events.append(slow_link_event(after, _node_of(state, after), observation))
     gaps, ended = gaps_after(state, before, after, reading, observation)
     events += [gap_event(gap, _node_of(state, after), observation) for gap in ended]
     state = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
@@ -207,6 +210,8 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
     """Update the view, if the observation may have changed it. `state` already has the new observer."""
     old, before, after, reading, _change, observation = update
     events: list[Event] = []
+    if not state.has_peer_reports and after.report.reports_on_peers:
+        state = replace(state, has_peer_reports=True)
     if update.has_new_status:
         state = _identify_members(state, after.report)
     if update.message is not None and type(update.message.body) is PeerChange:
@@ -215,6 +220,7 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         state.members is not old.members
         or before.connection.phase is not after.connection.phase
         or before.connection.cause is not after.connection.cause
+        or before.is_late != after.is_late
         or (reading.topics is not None and bool(state.off_spans))
         or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
@@ -308,8 +314,16 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
         observer = replace(observer, report=MemberReport())  # only its first status says which node this is
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
+    failure, lost_ns = observer.connection.failure, observer.connection.lost_ns
+    if change.phase in FAILED:
+        failure = Cause.UNREACHABLE if change.diagnosis is Diagnosis.BAD_GATEWAY else change.cause
+        lost_ns = lost_ns or now_ns
+    elif change.phase in RECEIVING:
+        failure, lost_ns = Cause.NONE, None
     connection = replace(
         observer.connection,
+        failure=failure,
+        lost_ns=lost_ns,
         changed=observation,
         phase=change.phase,
         cause=change.cause,

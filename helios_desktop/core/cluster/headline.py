@@ -61,16 +61,20 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         summary = _without_problem(facts, tolerance)
         return summary._replace(detail=f"{summary.detail} {tunnel_doubt(facts.state.observers.values())}".rstrip())
     first, *others = problems
-    causes = [f"{finding.headline}." for finding in others if RULES[finding.cause].scope is not Scope.EFFECT][
-        :_MAX_CAUSES
-    ]
+    causes = [f"{finding.headline}." for finding in others if _adds_to(finding, first)][:_MAX_CAUSES]
     if first.level is Health.CRITICAL:
         is_redundant = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
         is_redundant = is_redundant or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
         texts = [first.text] if is_redundant else [first.text, facts.writes.text]
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
-    return Summary(first.level, first.headline, " ".join([*causes, writes]))
+    doubt = [f"{first.detail}."] if first.cause == "silent" else []
+    return Summary(first.level, first.headline, " ".join([*doubt, *causes, writes]))
+
+
+def _adds_to(finding: Finding, first: Finding) -> bool:
+    is_counted = first.cause == "silent_quorum" and finding.cause == "silent"
+    return RULES[finding.cause].scope is not Scope.EFFECT and not is_counted
 
 
 def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
@@ -203,7 +207,9 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)
     if not evidence.valid:
-        return Summary(Health.UNKNOWN, "Unknown", f"No {state.server} is reporting. {facts.writes.text}")
+        is_late = any(observer.is_late for observer in state.observers.values())
+        text = "The link is slow, so messages arrive late." if is_late else f"No {state.server} is reporting."
+        return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     if not leadership.exists:
         return _without_leader(facts)
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
@@ -237,6 +243,8 @@ def _without_leader(facts: Facts) -> Summary:
     text = "An election is in progress." if facts.leadership.exists is False else "No leader is known."
     if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
         text = "The reports do not name the leader."  # only a leader can have committed these writes
+    elif facts.leadership.exists is None and (named := facts.evidence.leader_of(node)):
+        text = f"{node} names {named} as leader, but no commit confirms that."
     detail = f"{text} {facts.writes.text}"
     if len(facts.evidence.observers) > 1 or facts.members[node].role is not Role.FOLLOWER:
         return Summary(Health.UNKNOWN, "Unknown", detail)

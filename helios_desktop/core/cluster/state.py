@@ -14,7 +14,7 @@ from msgspec import Struct, field
 
 from helios_desktop.core.model.event import Event, Gap, LatencyRise
 from helios_desktop.core.model.formatting import age_text, count_text
-from helios_desktop.core.model.health import ClusterHealth, Reachability
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
 from helios_desktop.core.model.observation import (
@@ -35,6 +35,10 @@ STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """A status is stale after two missed periods, plus a second for the network."""
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
+NO_ANSWER: Final = frozenset(
+    {Cause.REFUSED, Cause.UNREACHABLE, Cause.TIMEOUT, Cause.NO_RESPONSE, Cause.SERVER_CLOSED, Cause.SILENT}
+)
+"""The failures that a dead server causes. All others need one that responds, or are the monitor's own."""
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 """Phases in which the monitor does not try to connect."""
 
@@ -134,6 +138,10 @@ class ConnectionState(Struct, frozen=True, gc=False):
     """When the connection became live; None unless the phase is in `CONNECTED`."""
     epoch: int = 0
     """The `Observation.epoch` of the last observation."""
+    failure: Cause = Cause.NONE
+    """Why the last attempt failed, also during the next one; `UNREACHABLE` if a proxy does not reach the server."""
+    lost_ns: int | None = None
+    """When the first of the present failures happened. Both are cleared when a message arrives again."""
     login_path: str = ""
     """Where the last login worked; "" before the first. The path outlasts the connection."""
     is_catching_up: bool = False
@@ -162,8 +170,8 @@ class Traffic(Struct, frozen=True, gc=False):
 
     @property
     def not_understood(self) -> int:
-        """The messages and responses that were malformed, had an unknown type, or could be decoded only in part."""
-        return self.malformed + self.counters.unknown + self.counters.partly_parsed
+        """The messages and responses that were malformed or had an unknown type. A skipped field does not count."""
+        return self.malformed + self.counters.unknown
 
 
 class Freshness(Struct, frozen=True, gc=False):
@@ -252,6 +260,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     """The baseline latency for each kind of RPC, unless the server reports on each follower."""
     not_understood: Sourced[str] | None = None
     """The beginning of the last message that was not understood, and the reason as a phrase."""
+    skipped: str = ""
+    """The fields that were last left out of a message, because their type or size was wrong."""
 
     connection: ConnectionState = ConnectionState()
     traffic: Traffic = Traffic()
@@ -284,6 +294,24 @@ class ObserverState(Struct, frozen=True, gc=False):
         # A host that is reached with SSH often has the name of its member, too.
         is_own_server = self.capabilities.is_own_process or self.name != self.node
         return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
+
+    @property
+    def gone_ns(self) -> int:
+        """If the server is down, it was by this time: its connection failed, or a message was due. 0 if unknown."""
+        due_ns = self.traffic.last_ns and self.traffic.last_ns + self.capabilities.status_period_ns
+        return min(filter(None, (self.connection.lost_ns, due_ns)), default=0)
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the connection works, but so slowly that its messages are no longer current when they arrive."""
+        is_queued = self.capabilities.has_topics and (self.traffic.rtt_ns or 0) > self.valid_ns
+        return self.connection.phase is Phase.LIVE and (is_queued or self.connection.cause is Cause.SLOW_LINK)
+
+    @property
+    def is_excused(self) -> bool:
+        """Whether missing reports have a reason that says nothing about the member, such as a refused login."""
+        has_failed = self.connection.failure not in {Cause.NONE, *NO_ANSWER}
+        return has_failed or self.connection.phase in NOT_CONNECTED or self.is_late or self.is_tunnel_in_doubt
 
     @property
     def is_tunnel_in_doubt(self) -> bool:
@@ -506,6 +534,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         nodes: The last known figures of each member, by id.
         health: The view, as of the last tick or the last change of a role. `assess` also checks its age.
         term: The highest term that any member has reported; `health.term` is the one to show.
+        has_peer_reports: Some server has reported which of its peers respond. Otherwise see `silence.py`.
         writes: When writes were seen.
         leaderships: The periods with a known leader.
         outages: The periods in which writes were interrupted.
@@ -533,6 +562,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     nodes: Mapping[str, NodeState] = MappingProxyType({})
     health: ClusterHealth = ClusterHealth()
     term: int | None = None
+    has_peer_reports: bool = False
     writes: WriteHistory = WriteHistory()
     leaderships: tuple[LeadershipSpan, ...] = ()
     outages: tuple[Outage, ...] = ()
@@ -606,6 +636,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
         )
+
+    def role_word(self, member: MemberHealth) -> str:
+        """Return a member's role as a label, such as `Leader`; one that we do not know as its server wrote it."""
+        return member.other_role or self.role_text(member.role).capitalize()
 
     @property
     def not_understood_text(self) -> str:

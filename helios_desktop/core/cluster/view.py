@@ -334,6 +334,8 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     most, least = (max(0, count - evidence.quorum) for count in (left, voters.count(Reachability.REACHABLE)))
     # Whether the members that are left can elect a leader depends on the links between them.
     is_certain = most == least and not (most and _do_links_fail(facts, findings))
+    # A silent member may work, and one with an unknown role may have no vote.
+    is_certain = is_certain and not any(members[node].silence or members[node].other_role for node in evidence.voters)
     tolerance = most if is_certain and leadership.exists and not evidence.is_partial else None
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0

@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import (
     summary,
 )
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
-from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
@@ -99,6 +99,12 @@ def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
             return f"Helios Desktop could not connect to {subject}.", as_sentence(reason) if reason else ""
         case "gap", Gap(cause="disconnected", until_ns=int(until_ns), since_ns=since_ns):
             return f"Helios Desktop reconnected to {subject}", f"after {duration_text(until_ns - since_ns)}"
+        case "connection_slow", ConnectionEvent(detail=detail):
+            return f"Messages from {subject} arrive late:", detail
+        case _, Unknown(raw=raw):
+            return f"{subject} sent the unknown type “{event.type}”:", raw
+        case _, Malformed(message_type=message_type):
+            return f"{subject} sent an unreadable {message_type or 'message'}:", summary(event)
         case "error", _:
             return f"{subject} reported an error:", summary(event)
         case _:

@@ -237,6 +237,12 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "If the connection is never made, run Test connection to see which step fails.",
         synonyms="disconnected offline",
     ),
+    "connection_slow": EventType(
+        Severity.WARNING,
+        "The link to a server carries less than it sends, so its rows from {at} on can have times that are too late. "
+        "That says nothing about the cluster or its clocks. Turn off subscriptions that you do not need.",
+        synonyms="slow late delayed behind",
+    ),
     "connection_rejected": EventType(
         Severity.CRITICAL,
         "The server rejected the login, so retrying will not help. "

@@ -38,7 +38,8 @@ class Writes(StrEnum):
 class Reachability(StrEnum):
     """Whether a member takes part in the cluster, according to its peers. The monitor may not reach it either way.
 
-    Unreachable: it does not respond to them. Partitioned: its process is known to run, but is cut off from them.
+    Unreachable: it does not respond to them, or to the monitor if no server reports on its peers. Partitioned: its
+    process is known to run, but is cut off from them.
     """
 
     REACHABLE = "reachable"
@@ -85,6 +86,18 @@ class Reason(Struct, frozen=True, gc=False):
         return None if self.evidence is None else self.evidence.received_ns
 
 
+class Silence(Struct, frozen=True, gc=False):
+    """How the server of a member does not respond to the monitor.
+
+    Attributes:
+        gone_ns: If the member is down, it was by this time, in nanoseconds since the epoch.
+        is_refused: The server refuses connections. Otherwise it does not answer.
+    """
+
+    gone_ns: int
+    is_refused: bool
+
+
 class MemberHealth(Struct, frozen=True, gc=False):
     """What is known about one member at present.
 
@@ -98,6 +111,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
         label: What is wrong, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is.
         is_begin_seen: False if the member was never seen to take part, and may have been lost long before `since_ns`.
         is_stopped: Its process is known to have ended, and no better cause was found.
+        silence: Set if the member is unreachable only because it does not respond to the monitor. Its node may work.
+        other_role: The state as its server wrote it, if that is no `Role`; otherwise "".
     """
 
     id: str
@@ -108,6 +123,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
     label: str = ""
     is_begin_seen: bool = True
     is_stopped: bool = False
+    silence: Silence | None = None
+    other_role: str = ""
 
     @property
     def took_part_ns(self) -> int | None:
@@ -124,8 +141,10 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """The label of a lost member: `Stopped` if `is_stopped`, otherwise `Unreachable` or `Partitioned`."""
-        return "Stopped" if self.is_stopped else self.reachability.value.capitalize()
+        """The label of a lost member: `Stopped`, `Not responding`, `Unreachable`, `Partitioned`, or its own state."""
+        if self.is_stopped:
+            return "Stopped"
+        return "Not responding" if self.silence else self.other_role or self.reachability.value.capitalize()
 
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):

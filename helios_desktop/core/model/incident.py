@@ -41,6 +41,7 @@ class Outage(Struct, frozen=True, gc=False):
         ended_ns: The time by which the outage was over; None while it lasts.
         is_leaderless: There was no leader. Otherwise there was a leader, which committed nothing.
         is_proved: False if the outage is only known for the observed members, while the others could form a quorum.
+        is_probable: It is not proved, but so many members did not respond to the monitor that the rest is no quorum.
         is_begin_seen: False if the outage may have begun before `began_ns`, when the monitor could not see the cluster.
         had_leader: There was a leader for seconds of the outage, even if it ended with an election.
         is_refused: An alarm refused the writes. They are still committed to the log, but not applied.
@@ -60,6 +61,7 @@ class Outage(Struct, frozen=True, gc=False):
     is_unapplied: bool = False
     may_be_over: bool = False
     earlier_ns: int = 0
+    is_probable: bool = False
 
     @property
     def is_lasting(self) -> bool:
@@ -87,8 +89,8 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def verb(self) -> str:
-        """What happened to writes: `stopped` or `refused`."""
-        return "refused" if self.is_refused else "stopped"
+        """What happened to writes: `stopped`, `probably stopped` or `refused`."""
+        return "refused" if self.is_refused else "probably stopped" if self.is_probable else "stopped"
 
     @property
     def shortest_ns(self) -> int:
@@ -154,7 +156,7 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def effect(self) -> str:
         """The outage's effect on writes, as a clause such as `writes were stopped` or `writes may have paused`."""
-        if not self.is_proved:
+        if not (self.is_proved or self.is_probable):
             return "the observed members could not write"
         if self.is_lasting:
             return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
@@ -584,7 +586,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         Danger to the data is worse. An ended outage counts only if it lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
-        if outage is None or not outage.is_proved or any(fault.cause in _ABOUT_DATA for fault in self.faults):
+        is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
+        if outage is None or not (outage.is_proved or outage.is_probable) or is_about_data:
             return ""
         if outage.ended_ns is None:
             is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged

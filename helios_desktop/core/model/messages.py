@@ -613,7 +613,10 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     def leader_id(self) -> str | None:
         """The leader's id; None if this node does not know it, which does not mean that there is no leader."""
         leader = self.leader
-        return (leader.id if isinstance(leader, StatusLeader) else leader) or None
+        name = leader.id if isinstance(leader, StatusLeader) else leader
+        # With numbers as ids, these stand for none.
+        is_none = name in ("0", "-1") and name not in (self.node_id, *(self.peer_ids or ()))
+        return None if is_none else name or None
 
     @property
     def peer_ids(self) -> tuple[str, ...] | None:
@@ -840,11 +843,13 @@ class Unknown(Body, frozen=True, gc=False):
 class Malformed(Body, frozen=True, gc=False):
     """A frame that is not a message, or a message whose body lacks what its type requires.
 
-    `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text.
+    `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text, and `message_type` its
+    `type`, if it has a known one.
     """
 
     reason: str
     raw: str
+    message_type: str = ""
 
     def summary(self, _event_type: str) -> str:
         """Return why decoding failed, a colon, and the raw text, which is not sanitized for display."""

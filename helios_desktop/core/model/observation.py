@@ -134,6 +134,7 @@ class Cause(StrEnum):
     SSH_UNUSABLE = "ssh_unusable"  # a program is missing at either end, or its configuration prevents this use
     SUDO = "sudo"  # sudo has refused
     NO_ETCD = "no_etcd"  # the login works, but the machine has no sign of etcd
+    SLOW_LINK = "slow_link"  # data arrives, but so slowly that messages are late
     SLEPT = "slept"  # this machine was asleep, or the program was frozen
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 

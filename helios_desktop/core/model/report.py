@@ -505,6 +505,7 @@ class MemberReport(Struct, frozen=True, gc=False):
         status: The last status.
         statuses: The last `KEPT_STATUSES` statuses of this process, oldest first, including `status`.
         role: The latest role, from a status or a pushed change, with the observation that showed it first.
+        other_role: The latest state as the server wrote it, if `role` is unknown; otherwise "".
         term: The latest term, likewise; None after a change of role that did not name its term.
         stopped: The server's report that the member is stopped; None once a status follows.
         timed_out: The last status request, if it timed out although the server responds to other requests; None once a
@@ -536,6 +537,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     status: Sourced[MemberStatus] | None = None
     statuses: tuple[MemberStatus, ...] = ()
     role: Sourced[Role] | None = None
+    other_role: str = ""
     term: Sourced[int] | None = None
     stopped: Observation | None = None
     timed_out: Observation | None = None
@@ -566,6 +568,12 @@ class MemberReport(Struct, frozen=True, gc=False):
     def has_role(self, role: Role) -> bool:
         """Return whether `role` is the last role that was reported, and the member was not stopped since."""
         return self.stopped is None and self.role is not None and self.role.value is role
+
+    @property
+    def reports_on_peers(self) -> bool:
+        """Whether `contacts` shows for any peer if it responds."""
+        contacts = () if self.contacts is None else self.contacts.value.values()
+        return any(contact.quiet_ns is not None or contact.is_failing for contact in contacts)
 
     @property
     def present_term(self) -> int | None:

@@ -9,6 +9,7 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.silence import due_for_retry
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import RecordedObservation
@@ -148,18 +149,9 @@ class MemberSessions:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """Shorten the backoff of refused or timed-out gateways to about one status period. Call it once per second.
-
-        Unless the leader is watched, nothing else would reveal their return. It does nothing if all data is stale.
-        """
-        state = self._owner.state
-        if all(observer.freshness.is_stale for observer in state.observers.values()):
-            return
-        for name, observer in state.observers.items():
-            connection = observer.connection
-            is_absent = connection.phase is Phase.BACKOFF and connection.cause in (Cause.REFUSED, Cause.TIMEOUT)
-            is_due = state.now_ns - (connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
-            if is_absent and is_due and not observer.capabilities.is_own_process and name in self.by_name:
+        """End the backoff of the gateways that are `due_for_retry`. Call it once per second."""
+        for name in due_for_retry(self._owner.state):
+            if name in self.by_name:
                 self.by_name[name].skip_backoff()
 
     def on_connection(self, observation: Observation) -> Observation:

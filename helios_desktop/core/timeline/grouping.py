@@ -34,7 +34,8 @@ class RowGroup(NamedTuple):
 def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -> list[RowGroup]:
     """Group repeated timeline rows for display.
 
-    The same error of the same node joins its first row, whatever lies between. Changes of role join their election.
+    The same error of the same node joins its first row, whatever lies between, and so do the messages of one node and
+    type that were not understood. Changes of role join their election.
     Snapshots share a row until a fault, an outage, an election or a change of membership. Other events only join a
     neighbour with the same text.
 
@@ -62,7 +63,10 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
     latest: dict[object, list[Row]] = {}
     previous = winner = None
     for row in rows:
-        subject = row.kind if row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS} else (row.kind, row.nodes, row.text)
+        subject: object = (
+            row.kind if row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS} else (row.kind, row.nodes, row.text)
+        )
+        subject = row.subject if row.is_unread else subject
         if subject not in latest or not _continues(row, latest[subject][-1], previous, winner):
             groups.append([])
             latest[subject] = groups[-1]
@@ -78,6 +82,8 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
     """Return whether a row joins the group that ends with `last`. `winner` has ended the latest election, if any."""
     pause_ns = row.at_ns - last.at_ns
     match row.kind:
+        case _ if row.is_unread:
+            return True
         case RowKind.SNAPSHOTS:
             return True
         case RowKind.ERRORS:

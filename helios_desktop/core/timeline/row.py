@@ -11,7 +11,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
-from helios_desktop.core.model.messages import StateChange
+from helios_desktop.core.model.messages import Malformed, StateChange, Unknown
 from helios_desktop.core.model.report import Role, role_of
 
 
@@ -76,6 +76,7 @@ class Row(Struct, frozen=True, kw_only=True):
         is_lasting: Whether it is still going on.
         is_by_then: The change was not observed when it happened, and is only known to have happened by `at_ns`.
         is_new_leader: Whether the node became leader.
+        is_unread: Whether it is a message that was not understood. Its `subject` has its node and its type.
         term: The term of a change of role; None if unknown.
         back_ns: When the node of a fault took part again, on the clock of `at_ns`; None unless the node was lost and
             its return was seen.
@@ -100,6 +101,7 @@ class Row(Struct, frozen=True, kw_only=True):
     is_lasting: bool = False
     is_by_then: bool = False
     is_new_leader: bool = False
+    is_unread: bool = False
     term: int | None = None
     back_ns: int | None = None
     event: int | None = None
@@ -221,6 +223,7 @@ def event_row(number: int, event: Event) -> Row:
         rest=rest,
         is_by_then=event.follows_gap,
         is_new_leader=_is_new_leader(event),
+        is_unread=isinstance(event.body, Unknown | Malformed),
         term=(event.body.term or None) if isinstance(event.body, StateChange | LeaderChange) else None,
         event=number,
         observer=event.observer,

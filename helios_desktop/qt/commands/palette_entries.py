@@ -181,7 +181,7 @@ def node_entries(
     members = assess(source.state, source.now_ns()).members
     for name in source.state.nodes:
         member = members.get(name) or MemberHealth(name)
-        role = "" if member.role is Role.UNKNOWN else source.state.role_text(member.role).capitalize()
+        role = member.other_role if member.role is Role.UNKNOWN else source.state.role_word(member)
         symbol = ROLE_SYMBOLS[member.role]
         if member.is_lost:
             role, symbol = member.lost_text, "cross"

@@ -238,7 +238,9 @@ def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
     ):
         version = versions.get(member.id, "")
         mark = Outcome.FAILED if member.is_lost else member.role
-        text = member.label or (member.reachability if member.is_lost else member.role).capitalize()
+        text = (
+            member.label or member.other_role or (member.reachability if member.is_lost else member.role).capitalize()
+        )
         yield SummaryRow(mark, member.id, f"etcd {version}" if version and state.server == "member" else version, text)
 
 

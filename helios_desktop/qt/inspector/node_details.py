@@ -95,7 +95,7 @@ class NodeDetails(DetailsPage):
         if node is None:
             return paragraph("", f"{self.title} is not a member at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
-        sentence = state.role_text(member.role).capitalize() if member.reason is None else member.reason.text
+        sentence = state.role_word(member) if member.reason is None else member.reason.text
         if member.is_lost and member.label and member.label.lower() != member.reachability.value:
             sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
         last_ns = member.took_part_ns
@@ -253,13 +253,13 @@ class NodeDetails(DetailsPage):
         return f"  {age_text(self._view.now_ns - node.reported_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
-        members, role_text = self._view.health.members, self._view.state.role_text
+        members, role_word = self._view.health.members, self._view.state.role_word
 
         def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
             return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF
 
         return (
-            ("Role", lambda node: role_text(members[node.id].role).capitalize() if node.id in members else UNKNOWN),
+            ("Role", lambda node: role_word(members[node.id]) if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
@@ -327,10 +327,14 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     if gateway.traffic.clock_offset_ns is not None:
         yield DetailLine("Clock skew", signed_text(latency_text, gateway.traffic.clock_offset_ns / 1e6))
     if gateway.traffic.not_understood:
-        counts = gateway.traffic.malformed, gateway.traffic.counters.unknown, gateway.traffic.counters.partly_parsed
-        yield DetailLine("Not understood", "{} malformed, {} of unknown type, {} in part".format(*counts))
+        counts = gateway.traffic.malformed, gateway.traffic.counters.unknown
+        yield DetailLine("Not understood", "{} malformed, {} of unknown type".format(*counts))
     if gateway.not_understood is not None:
         yield DetailLine("Last reason", "", gateway.not_understood.value)
+    if gateway.skipped:
+        yield DetailLine(
+            "Fields skipped", f"in {plural(gateway.traffic.counters.partly_parsed, 'message')}", gateway.skipped
+        )
     if gateway.capabilities.numbers_messages:
         yield DetailLine("Dropped", plural(gateway.traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
@@ -346,7 +350,7 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
         return "Its gateway reports that it is stopped.", ""
     if report.role is None:
         return "No status yet.", ""
-    role = gateway.capabilities.role_text(report.role.value).capitalize()
+    role = report.other_role or gateway.capabilities.role_text(report.role.value).capitalize()
     emphasis = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     if report.role.value is Role.LEADER or report.status is None:
         return emphasis, ""

@@ -195,7 +195,9 @@ class TimelinePanel(QWidget):
         """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
         view, current = self._view, self.rows.current
         from_ns = current.at_ns if current is not None else view.navigator.selected_ns
-        from_ns = from_ns if view.incident is None else view.incident.since_ns
+        # An incident can begin before its row, with an outage.
+        shown = view.incident or (current and current.incident)
+        from_ns = shown.since_ns if shown else from_ns
         found = [
             incident for incident in self.incidents() if from_ns is None or (incident.since_ns - from_ns) * step > 0
         ]

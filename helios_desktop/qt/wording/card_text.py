@@ -137,11 +137,13 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     if member.is_lost:
         word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
+        if member.silence and any(span.leader == member.id for span in state.leaderships[-1:]):
+            word += ", leader" if health.leader == member.id else ", was leader"
         since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
         last = _values(node, state, role, now_ns, is_past=True)
         known = tuple(value for value in last if not value.is_off) if node.term is not None else ()
         return Card(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
-    is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
+    is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN and not member.other_role
     role, was = _last_known(member, state) if is_past else (role, "")
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
@@ -153,7 +155,7 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
         return Card(node.id, symbol, was, age, values, parts, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
-    word = state.role_text(role).capitalize()
+    word = state.role_word(member)
     return Card(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, parts, role=role)
 
 

@@ -133,6 +133,8 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
             return observer.connection.cause
         case Phase.POLLING:
             return Cause.SOCKET_BLOCKED
+        case Phase.LIVE if observer.is_late:
+            return Cause.SLOW_LINK
         case Phase.LIVE:
             # The causes of silence imply that the gateway still answers pings.
             if _is_unresponsive(observer, now_ns):
@@ -231,6 +233,8 @@ def _live_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
             return Health.DEGRADED, "Connected, Raft not enabled"
         case Cause.NO_STATUS | Cause.STATUS_TIMED_OUT:
             return Health.DEGRADED, "Connected, no status"
+        case Cause.SLOW_LINK:
+            return Health.DEGRADED, "Connected, messages are late"
         case Cause.STATUS_BY_REST:
             return Health.DEGRADED, "Live, status over REST"
         case Cause.BAD_CREDENTIALS:

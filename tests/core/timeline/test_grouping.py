@@ -94,3 +94,21 @@ def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> 
     assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
     assert texts(RowKind.ELECTIONS) == ["a", "a (and 1 other change of role until 00:01:50)"]
     assert group_repeats([], UTC, has_older=True) == []
+
+
+def test_messages_that_are_not_understood_share_a_row_per_node_and_type(tmp_path: Path) -> None:
+    driver = three_live()
+    for number in range(3):
+        driver.now_ns += 2 * REPEAT_NS
+        for node, message_type in (("node1", "keepalive"), ("node2", "keepalive"), ("node1", "snapshot")):
+            driver.frame(node, message_type, {"number": number})
+        driver.text("node1", "{" * (number + 1))
+    with recorded(driver.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(driver.observations)):
+            groups = group_repeats(rows_of(timeline, Query()), UTC)
+            assert sorted(group.row.subject for group in groups if group.row.is_unread) == [
+                "node1 sent an unreadable message 3 times:",
+                "node1 sent an unreadable snapshot 3 times:",
+                "node1 sent the unknown type “keepalive” 3 times:",
+                "node2 sent the unknown type “keepalive” 3 times:",
+            ]

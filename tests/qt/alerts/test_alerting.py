@@ -213,7 +213,8 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
         key,
         Notice(
             "Resolved: Demo: Incident (6\xa0s)",
-            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; writes may have paused.”",
+            "From 22:13:20.000 UTC to 22:13:26.000 UTC: "
+            "“node1 was stopped; writes may have paused for up to 10.0\xa0s.”",
         ),
     )
 

@@ -168,4 +168,5 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
     await server.send("{")
     await server.push("rebalance", {})
     await server.push("custom_metrics", EXAMPLES["custom_metrics"] | {"odd": {"type": "gauge", "value": "high"}})
-    await until(lambda: "3 messages not understood" in plain(host.window.panels.header.live.toolTip()))
+    await until(lambda: any(observer.skipped == "data.metrics.odd" for observer in monitor.state.observers.values()))
+    await until(lambda: "2 messages not understood" in plain(host.window.panels.header.live.toolTip()))

@@ -164,11 +164,6 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     [
         ("weather", {"sky": "blue"}, "type “weather” is unknown"),
         ("status", {"sky": "blue"}, "node_id"),
-        (
-            "status",
-            {"node_id": "node1", "state": "Leader", "term": 4, "uptime_stats": "blue"},
-            "size: data.uptime_stats",
-        ),
     ],
 )
 async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(

@@ -75,6 +75,18 @@ async def monitor_behind_slow_link(lab: Lab) -> None:
     await lab.repaired("the link is fast again")
 
 
+@fault(HEALTHY)
+async def monitor_behind_lossy_link(lab: Lab) -> None:
+    wire = Wire(MONITOR)
+    leader, *_ = await _watch(lab)
+    lab.begin("the monitor's own link gets a round trip of 300 ms, and loses 3 % of its packets")
+    wire.round_trip_s, wire.loss = 0.3, 0.03
+    await lab.hold(leader)
+    await sleep(90)
+    wire.round_trip_s = wire.loss = 0
+    await lab.repaired("the link is good again")
+
+
 def _delay_timers(lab: Lab, seconds: int) -> None:
     for thread in Path(f"/proc/{lab.recorders[0].pid}/task").iterdir():
         Path(f"/proc/{thread.name}/timerslack_ns").write_text(str(seconds * 10**9))

@@ -66,6 +66,7 @@ EFFECTS: Final = frozenset(
         "no_leader",
         "not_responding",
         "no_quorum_seen",
+        "silent_quorum",
         "no_quorum_logged",
         "writes_stopped",
         "slow_writes",

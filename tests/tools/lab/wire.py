@@ -1,7 +1,8 @@
-"""Delays all packets of one host, including those that open a connection. Not every kernel has netem."""
+"""Delays or drops the packets of one host, including those that open a connection. Not every kernel has netem."""
 
 import asyncio
 import os
+import random
 import struct
 import sys
 from typing import Final
@@ -16,17 +17,19 @@ _TAP_WITHOUT_HEADER: Final = 0x1002
 
 
 class Wire:
-    """The link between a host and the bridge. `round_trip_s` can be changed at any time."""
+    """The link between a host and the bridge. `round_trip_s` and the share of `loss` can change at any time."""
 
     def __init__(self, host: str) -> None:
-        self.round_trip_s = 0.0
+        self.round_trip_s = self.loss = 0.0
         shell(f"ip link add b{host} up type bridge; ip link set v{host} master b{host}")
         ends = _open_tap(f"i{host}", f"b{host}"), _open_tap(f"o{host}", "br0")
         for source, sink in (ends, ends[::-1]):
             asyncio.get_running_loop().add_reader(source, self._carry, source, sink)
 
     def _carry(self, source: int, sink: int) -> None:
-        asyncio.get_running_loop().call_later(self.round_trip_s / 2, os.write, sink, os.read(source, 65536))
+        packet = os.read(source, 65536)
+        if random.random() >= self.loss:
+            asyncio.get_running_loop().call_later(self.round_trip_s / 2, os.write, sink, packet)
 
 
 def _open_tap(name: str, bridge: str) -> int:

@@ -13,6 +13,7 @@ from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.sequences import real
 from tests.tools.sequences.judge import FalseSeconds, Verdict, mistakes
 from tests.tools.sequences.recording import RECORDINGS, Recording, read_recording
+from tests.tools.truth.gateway import DIALECTS
 from tests.tools.truth.sequence import SequenceRun, random_setup
 
 main = click.Group(help=__doc__)
@@ -45,10 +46,11 @@ def _report(runs: Iterable[tuple[str, Recording]], *, verbose: bool) -> None:
 @_seed
 @_count
 @click.option("--nodes", type=click.IntRange(1, 7), help="The size of the cluster. By default, the seed decides it.")
+@click.option("--dialect", type=click.Choice(DIALECTS), help="By default, the seed decides it.")
 @_verbose
-def simulate(seed: int, count: int, nodes: int | None, *, verbose: bool) -> None:
+def simulate(seed: int, count: int, nodes: int | None, dialect: str | None, *, verbose: bool) -> None:
     """Judge simulated sequences."""
-    runs = (SequenceRun(number, random_setup(number, nodes)) for number in range(seed, seed + count))
+    runs = (SequenceRun(number, random_setup(number, nodes, dialect or "")) for number in range(seed, seed + count))
     _report(((run.name, run.record()) for run in runs), verbose=verbose)
 
 

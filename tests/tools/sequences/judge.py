@@ -36,9 +36,10 @@ CAUSES: Final = {
     "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
     "quota": frozenset({"no_space", "no_compaction"}),
     "stall": frozenset({"snapshot_stall"}),
+    "wipe": frozenset({"data_lost"}),
     "membership": frozenset({"membership_change", "member_lists_differ"}),
 }
-_VAGUE: Final = frozenset({"unreachable", "not_responding", "not_ready", "caught_up"})
+_VAGUE: Final = frozenset({"unreachable", "silent", "unknown_state", "not_responding", "not_ready", "caught_up"})
 """These name a member, but not why it has trouble."""
 _EFFECTS: Final = (EFFECTS | {"flapping"}) - _VAGUE
 
@@ -115,7 +116,10 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
     def faults(node: str, *kinds: str) -> list[TrueFault]:
         return [fault for fault in truth.faults if fault.node == node and fault.kind in kinds]
 
-    is_majority_lost = 2 * sum(reachability in LOST for reachability in row.members.values()) > len(row.members)
+    # “Does not respond” leaves open that only the gateway is down, so commits do not contradict it.
+    silent = {node for claim in row.findings if claim.cause == "silent" for node in claim.nodes}
+    lost = {node for node, reachability in row.members.items() if reachability in LOST} - silent
+    is_majority_lost = 2 * len(lost) > len(row.members)
     is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
     return checks.false_statements(
         row,

@@ -1,4 +1,7 @@
-"""Recordings of sequences: `etcd-NAME`, and `go-NAME` of the Go server (commit 8187d96).
+"""Recordings of sequences: `etcd-NAME`, `go-NAME` of the Go server (commit 8187d96), and `plain-NAME` of PySyncObj.
+
+The PySyncObj nodes (0.3.17) sent only the guide's messages. They had a heartbeat of 200 ms and an election timeout of
+3 to 5 s. Their truth is from a client that wrote twice per second, or in an idle cluster asked for a majority.
 
 The Go nodes had one write per second (ten in `go-snapshot-under-load`), a heartbeat of 200 ms and an election
 timeout of 1.5 s. Their truth is from their logs, and their times count from the start of the run.

@@ -39,17 +39,32 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "wrong time: n1 split_brain (from 89 s)",
         "healthy member blamed: n2 split_brain (from 89 s)",
     ],
+    # The processes need seconds to start, and the monitor tries to connect only every 5 s.
+    "plain-half-lost-idle": [
+        f"false statement: {node} is lost (1 s between 54 and 54 s)" for node in ("node1", "node3")
+    ],
+    "plain-leader-and-follower-killed": [
+        f"false statement: {node} is lost (1 s between 78 and 78 s)" for node in ("node1", "node3")
+    ],
+    # The first member that is killed is not watched, so the second one seems to leave a quorum.
+    "plain-two-watched": [
+        "outage absent: outage of 26.4 s (35 to 61 s)",
+        "long outage without a critical alert: outage of 26.4 s (35 to 61 s)",
+    ],
     # Two faults are missed beside a third.
     "seed 1": [
         "missed: partition of node1 (51 to 64 s)",
         "missed: freeze of node3 (55 to 73 s)",
         "false statement: writes work (1 s between 66 and 66 s)",
     ],
-    # The monitor has not connected to it again, and no leader is watched meanwhile.
-    "seed 5": ["false statement: node1 is lost (6 s between 157 and 162 s)"],
+    # It was cut off during an outage, and its partition is dated from before that outage.
+    "seed 5": ["wrong time: node2 partitioned (105 to 163 s)"],
     # A server of the guide reports neither who responds to it nor what waits.
     "seed 7": ["false statement: node4 is reachable (19 s between 97 and 115 s)"],
-    "seed 9": ["false statement: writes work (4 s between 114 and 117 s)"],
+    "plain seed 17": ["false statement: node4 is reachable (11 s between 114 and 124 s)"],
+    "plain seed 25": ["false statement: node7 is reachable (18 s between 113 and 130 s)"],
+    # After several restarts of the only node, the crash loop is still said to last at the end of the run.
+    "plain seed 27": ["wrong time: node1 probably crash_loop (from 63 s)"],
     # The only node came back and failed again between two attempts to connect.
     "seed 11": ["outage outside its range: outage of 56.5 to 80.2 s (-10 to 70 s) lasted 28.9 s"],
 }
@@ -65,6 +80,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "go-leader-frozen",
         "go-three-of-five-killed",
         "go-two-of-four-killed",
+        "plain-leader-and-follower-killed",
+        "plain-leader-with-minority",
     ),
 )
 def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
@@ -83,6 +100,14 @@ def test_history_of_a_simulated_sequence_is_true(seed: int) -> None:
     recording = SequenceRun(seed, random_setup(seed)).record()
     history, judgments = recording.judged()
     assert mistakes(judgments) == KNOWN_MISTAKES.get(f"seed {seed}", []), history.text(recording.truth.lines())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(16, 28))
+def test_history_of_a_simulated_sequence_on_plain_servers_is_true(seed: int) -> None:
+    recording = SequenceRun(seed, random_setup(seed, dialect="guide")).record()
+    history, judgments = recording.judged()
+    assert mistakes(judgments) == KNOWN_MISTAKES.get(f"plain seed {seed}", []), history.text(recording.truth.lines())
 
 
 def test_faults_overlap_only_on_different_members() -> None:

@@ -17,6 +17,10 @@ from tests.tools.sequences.plan import (
 _FAULT_S: Final = 10
 _OUTAGE_S: Final = 12
 """A fault of that length can be seen, and so can an outage that is longer than this."""
+_OWN_FAULT_S: Final = 15
+"""The same without reports on peers, when it takes two statuses of the member itself."""
+_SILENT_KINDS: Final = (*NEW_PROCESS_KINDS, "freeze")
+_DEAF_KINDS: Final = ("partition", "drop_received")
 
 
 @dataclass(frozen=True)
@@ -61,7 +65,16 @@ class Visibility:
         return fault.kind in NEW_PROCESS_KINDS and is_within and is_seen
 
     def _shows_fault(self, fault: TrueFault) -> bool:
-        """A follower does not report on its peers. The leader does, and so does each member while there is none."""
+        """A follower does not report on its peers. The leader does, and so does each member while there is none.
+
+        If none does, a watched member shows its own fault: it is silent, or does not follow a leader that commits.
+        """
+
+        def shows_itself(at: int) -> bool:
+            has_commits = not any(item.since <= at < item.until for item in self.truth.outages)
+            return bool(self._witnesses(at)) and (
+                fault.kind in _SILENT_KINDS or (fault.kind in _DEAF_KINDS and has_commits)
+            )
 
         def is_shown(at: int) -> bool:
             others = self._witnesses(at) - {fault.node}
@@ -72,7 +85,10 @@ class Visibility:
 
         if self.reports_peers and len(self.watched) == self.truth.nodes > 1 and fault.kind in SLOW_KINDS:
             return True
-        return self._is_proved(fault) or (self.reports_peers and sum(map(is_shown, self._seconds(fault))) >= _FAULT_S)
+        if self.reports_peers:
+            return self._is_proved(fault) or sum(map(is_shown, self._seconds(fault))) >= _FAULT_S
+        is_shown_long = sum(map(shows_itself, self._seconds(fault))) >= _OWN_FAULT_S
+        return self._is_proved(fault) or (fault.node in self.watched and is_shown_long)
 
     def _shows_outage(self, outage: Period) -> bool:
         seconds = self._seconds(outage)

@@ -1,9 +1,10 @@
 """A gateway and the sockets to it in virtual time: what a session of the monitor would receive."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 
+from msgspec import to_builtins
 from msgspec.structs import replace
 
 from helios_desktop.core.model.json_codec import encode
@@ -22,6 +23,7 @@ from helios_gateway.simulation.simulated_cluster import SimulatedAdmin
 from helios_gateway.websocket.envelopes import EncodedMessage, Envelopes
 from helios_gateway.websocket.fanout import ReplayBuffer
 from tests.gateway.simulation.engine.go_gateway import as_go_gateway
+from tests.tools.truth.spellings import SPELLINGS
 
 START_NS: Final = 1_800_000_000 * NS
 """Wall-clock time at which the simulation starts."""
@@ -70,6 +72,7 @@ class Gateway:
     is_own_process: it is not stopped or frozen with its node
     delay_s:    from the gateway to the monitor, and back
     repeats:    send each message twice
+    spellings:  keys of `SPELLINGS`, for the dialect "guide"
     reported_id: what it calls its node, which can be wrong
     clock_offset_s: how much the clock of its machine is ahead
     """
@@ -80,6 +83,7 @@ class Gateway:
         self.is_own_process = False
         self.delay_s = delay_s
         self.repeats = False
+        self.spellings: Sequence[str] = ()
         self.reported_id = node
         self.clock_offset_s = 0.0
         self._cluster = cluster
@@ -256,6 +260,10 @@ class Gateway:
     def _encode(self, message_type: str, body: Any) -> EncodedMessage:
         if self._dialect == "ours":
             return self._envelopes.wrap(message_type, body)
+        if self.spellings and body is not None:
+            body = to_builtins(body)
+            for name in self.spellings:
+                SPELLINGS[name](body)
         message = {"type": message_type, "timestamp": format_timestamp(self._now_ns()), "data": body}
         if body is None:
             del message["data"]

@@ -163,9 +163,7 @@ class Run:
         self.kind, is_leader = scenario.kind, scenario.is_leader
         self.queue = EventQueue()
         is_go = variant == "go"
-        settings = _GO_SETTINGS if is_go else _DOCUMENTED_SETTINGS
-        if variant == "guide" and seed % 2:
-            settings = _GO_SETTINGS  # the guide does not say that a leader without a majority steps down
+        settings = self._raft_settings(variant, seed)
         self.cluster = _Cluster(
             self.queue,
             random.Random(f"{seed} servers"),
@@ -202,6 +200,10 @@ class Run:
             f"from {self._fault_s - self.start_s:.1f} to {self._end_s - self.start_s:.1f} s"
         )
         self.results = {name: Result(seed, self.kind, variant, name, plan) for name in self.monitors}
+
+    def _raft_settings(self, variant: str, seed: int) -> RaftSettings:
+        # The guide does not say that a leader without a majority steps down.
+        return _GO_SETTINGS if variant == "go" or (variant == "guide" and seed % 2) else _DOCUMENTED_SETTINGS
 
     def _raft_class(self, _variant: str) -> type[Raft]:
         return Raft

@@ -7,8 +7,11 @@ from functools import partial
 from itertools import pairwise
 from typing import Final
 
+import msgspec
+
 from helios_gateway.simulation.engine.faults import Freeze, SlowDisk, Start, Stop, Thaw
 from helios_gateway.simulation.engine.raft import LeaderState, Raft
+from helios_gateway.simulation.engine.raft_interface import RaftSettings
 from tests.tools.sequences.plan import (
     AFTER_S,
     DISK_DELAY_S,
@@ -23,25 +26,55 @@ from tests.tools.sequences.visibility import Visibility
 from tests.tools.truth.gateway import DIALECTS, wall_ns
 from tests.tools.truth.run import STEP_S, Run, Scenario
 from tests.tools.truth.session import Monitor, RecordingMonitor
+from tests.tools.truth.spellings import SPELLINGS
 
 _CALM_S: Final = 30
+_STEP_DOWN_S: Final = 30
 
 
 @dataclass(frozen=True)
 class Setup:
-    """The surroundings of a sequence. `watched` are places in the list of members, which begins with the leader."""
+    """The surroundings of a sequence. `watched` are places in the list of members, which begins with the leader.
+
+    With the dialect "guide", the Raft can behave like PySyncObj (`is_patient`), and the messages can have `spellings`.
+    """
 
     nodes: int
     dialect: str
     watched: tuple[int, ...]
+    is_patient: bool = False
+    spellings: tuple[str, ...] = ()
 
 
-def random_setup(seed: int, nodes: int | None = None) -> Setup:
+def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setup:
     """Return the surroundings of a seed. In two runs of three, all gateways are watched."""
     rng = random.Random(f"{seed} setup")
     nodes = nodes or rng.randint(1, 7)
     watched = rng.sample(range(nodes), rng.choice((nodes, nodes, rng.randint(1, nodes))))
-    return Setup(nodes, rng.choice(DIALECTS), tuple(sorted(watched)))
+    setup = Setup(nodes, dialect or rng.choice(DIALECTS), tuple(sorted(watched)))
+    if setup.dialect != "guide":
+        return setup
+    return replace(
+        setup, is_patient=rng.random() < 0.5, spellings=tuple(name for name in SPELLINGS if rng.random() < 0.4)
+    )
+
+
+class _PatientRaft(Raft):
+    """Behaves like PySyncObj, whose leader steps down only after 30 s without a majority.
+
+    A follower that has no connection starts no election, and goes on naming its last leader.
+    """
+
+    is_connected: Callable[[str], bool]
+
+    def tick(self, now: float) -> None:
+        state, configuration = self.leader_state, self.configuration
+        if state is not None and state.count_active(configuration, self.id, now - _STEP_DOWN_S) < configuration.quorum:
+            self._become_follower(self.storage.term, now)
+        elif state is None and not self.is_connected(self.id):
+            self._reset_election_timeout(now)
+        else:
+            super().tick(now)
 
 
 class _GoRaft(Raft):
@@ -65,19 +98,33 @@ class SequenceRun(Run):
 
     def __init__(self, seed: int, setup: Setup, plan: Callable[[list[str]], list[TrueFault]] | None = None) -> None:
         self.setup = setup
-        self.name = f"seed {seed} ({setup.dialect}, {len(setup.watched)} of {setup.nodes} watched)"
+        kind = ", ".join([setup.dialect, *["patient"] * setup.is_patient, *setup.spellings])
+        self.name = f"seed {seed} ({kind}, {len(setup.watched)} of {setup.nodes} watched)"
         super().__init__(Scenario("sequence", True, setup.nodes), setup.dialect, seed)
         planned = plan(self._members) if plan else random_faults(seed, self._members)
         # A simulated node has no machine that could lose power.
         self._faults = tuple(replace(fault, kind=fault.kind.replace("power_off", "kill")) for fault in planned)
         self._active: set[TrueFault] = set()
 
+    def _raft_settings(self, variant: str, seed: int) -> RaftSettings:
+        settings = super()._raft_settings(variant, seed)
+        return msgspec.structs.replace(settings, check_quorum=False) if self.setup.is_patient else settings
+
     def _raft_class(self, variant: str) -> type[Raft]:
+        if self.setup.is_patient:
+            return type("PatientRaft", (_PatientRaft,), {"is_connected": staticmethod(self._is_connected)})
         return _GoRaft if variant == "go" else Raft
+
+    def _is_connected(self, node: str) -> bool:
+        is_open, others = self.cluster.network.is_open, self.cluster.servers.keys() - {node}
+        running = (other for other in others if self.cluster.servers[other].is_responding)
+        return not others or any(is_open(node, other) and is_open(other, node) for other in running)
 
     def _start_monitors(self, leader: str) -> dict[str, Monitor]:
         self._members = sorted(self.cluster.members(), key=lambda node: node != leader)
         watched = [self.gateways[self._members[place]] for place in self.setup.watched]
+        for gateway in watched:
+            gateway.spellings = self.setup.spellings
         self._monitor = RecordingMonitor(watched, self.queue, self._rng)
         return {}
 

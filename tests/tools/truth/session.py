@@ -8,6 +8,7 @@ from http import HTTPStatus
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health.silence import due_for_retry
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
@@ -105,6 +106,8 @@ class Monitor:
         self.observe(tick(self.now_ns))
         for session in self._sessions:
             session.update_polling()
+            if session.name in due_for_retry(self.state):
+                session.step(Connect())
         return True
 
 
@@ -127,7 +130,7 @@ class VirtualSession:
     def __init__(self, monitor: Monitor, gateway: Gateway, rng: random.Random) -> None:
         self._monitor = monitor
         self._gateway = gateway
-        self._name = f"{gateway.node}.example:8443"
+        self.name = f"{gateway.node}.example:8443"
         self._connection = Connection(
             rng=rng,
             topics=ALL_TOPICS,
@@ -148,7 +151,7 @@ class VirtualSession:
 
     def update_polling(self) -> None:
         """Choose the REST resources to poll, as the monitor does."""
-        observer = self._monitor.state.observers.get(self._name)
+        observer = self._monitor.state.observers.get(self.name)
         if observer is not None:
             self.step(Poll(calls_for(messages_to_poll(self._monitor.state, observer, self._monitor.now_ns))))
 
@@ -176,7 +179,7 @@ class VirtualSession:
         match effect:
             case Announce(change):
                 epoch, now_ns = self._connection.epoch, self._monitor.now_ns
-                self._monitor.observe(connection_observation(self._name, epoch, now_ns, change))
+                self._monitor.observe(connection_observation(self.name, epoch, now_ns, change))
             case LogIn(number) | Refresh(number):
                 self._request(
                     lambda: partial(self.step, TokenReceived(number, LoginAnswer("0" * 64))),
@@ -199,7 +202,7 @@ class VirtualSession:
                 pass  # a request that is cancelled: the connection ignores its response
 
     def _observe(self, epoch: int, kind: Kind, text: str, source: str = "", status: int = 0) -> None:
-        self._monitor.observe(Observation(self._name, epoch, self._monitor.now_ns, kind, text, source, status))
+        self._monitor.observe(Observation(self.name, epoch, self._monitor.now_ns, kind, text, source, status))
 
     def _request(self, answer: Callable[[], Handler], fail: Callable[[Failure], Input], timeout_s: float) -> None:
         """Send a request. `answer` is called at the gateway, and returns what happens at the monitor.

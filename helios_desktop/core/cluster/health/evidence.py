@@ -1,6 +1,7 @@
 """The reports that are still valid at one point in time. A statement about the present rests only on these."""
 
 from collections.abc import Iterator, Mapping
+from itertools import permutations
 from typing import Final
 
 from msgspec import Struct
@@ -14,6 +15,7 @@ from helios_desktop.core.model.timestamps import NS
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
 _LAST_COMMIT_NS: Final = 2 * NS
 """A commit can seem this much later than the response that allowed it, whose time is reported in whole seconds."""
+_SAME_START_NS: Final = 60 * NS  # our choice: an uptime can be late, or rounded
 _STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after the second status, plus a margin
 
 
@@ -44,6 +46,7 @@ class Evidence:
 
     Attributes:
         capabilities: The capabilities of the server that is polled most slowly.
+        has_peer_reports: Some server has reported which of its peers respond, or is about to.
         duplicates: The ids that two nodes claim.
         observers: The observer of each member by node id, whether its report is valid or not.
         valid: The entries of `observers` whose last status or role is still current.
@@ -65,6 +68,7 @@ class Evidence:
         paces = (observer.capabilities for observer in polling)
         self.capabilities = max(paces, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
         self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
+        self.has_peer_reports = state.has_peer_reports or self.capabilities.reports_measurements
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
         unique = [
@@ -103,6 +107,7 @@ class Evidence:
         if (
             observer.connection.is_catching_up
             or observer.is_refused
+            or observer.is_late
             or observer.connection.attempt > 1  # also during the next attempt
             or report.stopped is not None
             or report.role is None
@@ -113,7 +118,7 @@ class Evidence:
     def _find_duplicates(self) -> frozenset[str]:
         """Return the ids that two nodes claim: a configuration error, and no change of a role.
 
-        Such a node lists its own id among its peers, or another server reports another role for the same id.
+        Such a node reports on a peer with its own id, or another server reports another role or uptime for that id.
         """
         by_node: dict[str, list[ObserverState]] = {}
         for observer in self.state.observers.values():
@@ -124,9 +129,14 @@ class Evidence:
             roles = [observer.report.role for observer in observers if observer.report.role is not None]
             first_ns = max(role.at_ns for role in roles)
             is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
-            if any(observer.report.lists_itself_twice for observer in observers) or (
-                len({role.value for role in roles}) > 1 and is_repeated
-            ):
+            starts = [started for observer in observers if (started := observer.report.started_ns)]
+            # Both processes were still running after the later one had started.
+            is_apart = len(starts) > 1 and any(
+                first.value + _SAME_START_NS < later.value < first.at_ns - _SAME_START_NS
+                for first, later in permutations(starts, 2)
+            )
+            has_two_roles = len({role.value for role in roles}) > 1 and is_repeated
+            if is_apart or has_two_roles or any(observer.report.lists_itself_twice for observer in observers):
                 found.add(node)
         return frozenset(found)
 

@@ -51,6 +51,13 @@ def has_slept(state: ClusterState, since_ns: int) -> bool:
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
 
 
+def awake_since_ns(state: ClusterState) -> int:
+    """Return when the monitor's last sleep ended, since the Unix epoch; the present if no tick has followed it yet."""
+    if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
+        return state.now_ns
+    return 0 if state.last_sleep is None else state.last_sleep.until_ns or 0
+
+
 def fresh_since_ns(state: ClusterState) -> int:
     """Return the time (since the Unix epoch) from which a finding or a status counts as new at the last tick.
 

@@ -1,11 +1,12 @@
 """Who is the leader? This is the only place that decides it."""
 
-from collections.abc import Mapping
 from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.core.cluster.health.commits import has_committed_since, have_commits_ended, is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -50,7 +51,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
     claims.sort(key=lambda claim: (claim[0], claim[2] == evidence.state.health.leader))
     leaderless = set(filter(evidence.has_no_leader, voters))
     for term, at_ns, node in reversed(claims):
-        later = _count_later(term, voters)
+        later = _count_later(term, evidence)
         without = sum(voters[other].report.reported_ns > at_ns for other in leaderless)
         is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
         if not is_deposed and evidence.can_commit(node) is not False:
@@ -70,7 +71,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
         if is_cut_off:
             leaderless |= {node, *followers}  # nothing that it accepts is committed
     named = _find_named_leader(evidence)
-    if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, voters)):
+    if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, evidence)):
         return named
     terms: dict[int, list[int]] = {}
     for node, observer in voters.items():
@@ -115,9 +116,14 @@ def _term(observer: ObserverState) -> int:
     return observer.report.present_term or 0
 
 
-def _count_later(term: int, voters: Mapping[str, ObserverState]) -> int:
-    """Return how many voters are in a later term. They never follow the leader of `term` again."""
-    return sum(_term(observer) > term for observer in voters.values()) if term else 0
+def _count_later(term: int, evidence: Evidence) -> int:
+    """Return how many voters are in a later term. They never follow the leader of `term` again.
+
+    Without reports on peers, nothing else would refute that leader once such a voter has fallen silent.
+    """
+    observers = evidence.valid if evidence.has_peer_reports else evidence.observers
+    terms = (_term(observer) for node, observer in observers.items() if node in evidence.voters)
+    return sum(0 < term < other <= (evidence.state.term or other) for other in terms)
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
@@ -176,14 +182,21 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
     """Return whether a member that does not report that it leads may do so, as others reported at `reported_ns`."""
     if leader not in evidence.voters:
         return False
-    observer = evidence.observers.get(leader)
-    if observer is None:
-        return True
+    observer = evidence.observers.get(leader) or silent_servers(evidence).get(leader)
+    if observer is None or (observer.is_excused and leader not in evidence.valid):
+        # A follower can go on naming a dead leader for ever.
+        return evidence.has_peer_reports or not have_commits_ended(evidence)
     if leader in evidence.valid:
         has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
         return observer.report.reported_ns < reported_ns and not (has_denied or _has_resigned(leader, term, evidence))
     if is_reported_stopped(observer):
         return False
+    if not evidence.has_peer_reports:
+        # An election that it has won since its last report counts like a commit.
+        terms = filter(None, (other.report.term for other in evidence.valid.values()))
+        elected_ns = max((known.at_ns for known in terms if _term(observer) < known.value == term), default=0)
+        has_committed = has_committed_since(evidence, observer.gone_ns) and not is_commit_overdue(evidence)
+        return has_committed or evidence.now_ns - elected_ns <= evidence.cut_off_ns
     # If the member stopped together with its server, the others notice that soon.
     has_ended = observer.is_refused or observer.report.stopped is not None
     return not has_ended or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns

@@ -6,6 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, is_busy
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_reported_stopped, is_steady_follower
@@ -25,7 +26,6 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.timestamps import NS
 
-_BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
 _SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
 _MAX_UNSEEN_NS: Final = 60 * NS
 """If the writes before and after an election are further apart, they do not measure it. Our choice."""
@@ -80,7 +80,7 @@ def update_outages(
         is_elected: An election has just ended, so there was an outage, however short.
     """
     outages = _with_restarts(evidence, _after_blindness(evidence))
-    is_local = verdict.name == "blocked_here"
+    is_local = verdict.name == "blocked_here" or verdict.is_probably_stopped
     is_down = verdict.writes is Writes.STOPPED or is_local or leadership.exists is False
     new_term = _find_election(evidence, leadership, is_elected=is_elected)
     is_leaderless = bool(new_term) or (
@@ -88,6 +88,8 @@ def update_outages(
     )
     if outages and outages[-1].ended_ns is None:
         outages, outage = outages[:-1], outages[-1]
+    elif verdict.is_probably_stopped and not new_term:
+        outage = _after(outages, _begin_silence(evidence, verdict.silent_ns))
     elif is_down or new_term:
         outage = _after(outages, _begin_outage(evidence, new_term, is_leaderless=is_leaderless))
     else:
@@ -101,7 +103,8 @@ def update_outages(
             lasted_ns = max(lasted_ns, _leaderless_until_ns(evidence))
         # What is proved now holds for the whole outage only if the members that were missing wrote nothing meanwhile.
         is_proved = not is_local and (outage.is_proved or _was_quiet(evidence, outage))
-        outage = replace(outage, lasted_ns=lasted_ns, is_proved=is_proved)
+        is_probable = not is_proved and (outage.is_probable or verdict.is_probably_stopped)
+        outage = replace(outage, lasted_ns=lasted_ns, is_proved=is_proved, is_probable=is_probable)
         if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(STOPPED_NS) and not outage.is_leaderless:
             outage = replace(outage, had_leader=True)
         outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
@@ -113,7 +116,7 @@ def update_outages(
     if is_undated and outage.ended_ns is None and wrote_ns > outage.began_ns[1]:
         # A write has turned up that does not end it. Only the time after that write can be certain.
         outage = replace(outage, began_ns=(outage.began_ns[0], wrote_ns), lasted_ns=max(outage.lasted_ns, wrote_ns))
-    is_shown = verdict.writes is Writes.STOPPED or verdict.is_blocked_here
+    is_shown = verdict.writes is Writes.STOPPED or verdict.is_blocked_here or verdict.is_probably_stopped
     return (*outages[1 - MAX_SPANS :], replace(outage, may_be_over=outage.ended_ns is None and not is_shown))
 
 
@@ -148,15 +151,6 @@ def _find_election(evidence: Evidence, leadership: Leadership, *, is_elected: bo
     return term if is_measured else 0
 
 
-def _is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
-    """Return whether writes came so often until the last of these that a status without one shows an outage."""
-    last, gap_ns = rises[-4:], evidence.paced(_BUSY_GAP_NS)
-    late_ns = max(gap_ns, _BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
-    if len(last) < 4 or any(after.at_ns - before.at_ns > late_ns for before, after in pairwise(last)):
-        return False
-    return last[-1].at_ns - last[0].at_ns <= gap_ns * (last[-1].progress - last[0].progress)
-
-
 def _is_last(evidence: Evidence, rise: Rise) -> bool:
     """Return whether a status shows that no write followed. A pushed role or a member that is behind does not."""
     gap_ns = _least_pause_ns(evidence)
@@ -168,7 +162,7 @@ def _is_last(evidence: Evidence, rise: Rise) -> bool:
 
 def _least_pause_ns(evidence: Evidence) -> int:
     """Return how long after the last write of a busy cluster a status must come to show a pause."""
-    return min(_BUSY_GAP_NS, evidence.capabilities.status_period_ns // 2)
+    return min(BUSY_GAP_NS, evidence.capabilities.status_period_ns // 2)
 
 
 def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
@@ -182,51 +176,81 @@ def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
 
 
 def _with_restarts(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
-    """Apply what restarts prove: that the missing members had no quorum, or that all were down while none responded."""
-    state, last = evidence.state, next(reversed(outages), None)
-    if not state.changes or (last is not None and last.ended_ns is None):
+    """Apply what uptimes prove: while the downtimes of too many voters overlap, there is an outage.
+
+    A voter that was seen to be unable to write counts as down too.
+    """
+    last = next(reversed(outages), None)
+    if not evidence.state.changes or (last is not None and last.ended_ns is None):
         return outages
-    if last is not None and not last.is_proved and (starts := _starts_ns(evidence, last.began_ns[1], last.lasted_ns)):
-        observed = {node for node in evidence.voters if evidence.is_running(node, last.began_ns[1])}
-        if evidence.lacks_quorum_without(len(observed | starts.keys())):
-            may_have_written = last.is_leaderless and _has_missed_writes(evidence, last.began_ns[1])
-            lasted_ns = min(last.lasted_ns, max(starts.values())) if may_have_written else last.lasted_ns
-            return (*outages[:-1], replace(last, is_proved=True, lasted_ns=lasted_ns))
-    down = _find_downtime(evidence)
+    downtimes = _downtimes(evidence)
+    if last is not None and not (last.is_proved or last.is_probable):
+        observed = (node for node in evidence.voters if evidence.is_running(node, last.began_ns[1]))
+        downtimes |= dict.fromkeys(observed, Outage(last.began_ns, last.lasted_ns))
+    down = _overlap(evidence, list(downtimes.values()))
     if down is None:
         return outages
-    if last is None or (last.ended_ns or 0) < down.began_ns[0]:
-        return (*outages, down)
-    if not last.began_ns[0] <= down.began_ns[1] < last.began_ns[1]:
+    # What was seen at that time, or just afterwards, is the same outage.
+    place = sum(outage.began_ns[0] < down.lasted_ns for outage in outages)
+    place -= place > 0 and (outages[place - 1].ended_ns or 0) >= down.began_ns[1]
+    earlier, seen = outages[:place], next(iter(outages[place:]), None)
+    if seen is None or seen.began_ns[0] > down.lasted_ns + _STARTUP_NS:
+        return (*earlier, _after(earlier, replace(down, ended_ns=seen and seen.began_ns[0])), *outages[place:])
+    is_covered = seen.is_proved and seen.shortest_ns and seen.began_ns[1] <= down.began_ns[1]
+    if is_covered or (not seen.is_proved and seen.lasted_ns > down.lasted_ns + _STARTUP_NS):
         return outages
-    # The election after the restarts was seen, and began earlier than was known.
-    lasted_ns = last.lasted_ns if last.is_proved and last.shortest_ns else down.lasted_ns
-    began_ns = (last.began_ns[0], down.began_ns[1])
-    return (*outages[:-1], replace(last, began_ns=began_ns, lasted_ns=lasted_ns, is_proved=True, is_begin_seen=True))
+    return (*earlier, _after(earlier, _proved_by(down, seen, evidence)), *outages[place + 1 :])
 
 
-def _find_downtime(evidence: Evidence) -> Outage | None:
-    """Return the last time without any status as an outage, if too many voters started at its end for a quorum."""
-    blind = next(reversed(evidence.state.blind_spans), None)
-    if blind is None or not blind.until_ns or has_slept(evidence.state, blind.since_ns):
-        return None
-    starts = _starts_ns(evidence, blind.since_ns, blind.until_ns)
-    if not (starts and evidence.lacks_quorum_without(len(starts))):
-        return None
-    margin_ns = evidence.capabilities.status_period_ns + JITTER_NS
-    lasted_ns = min(blind.until_ns, *starts.values()) - NS  # an uptime has whole seconds
-    return Outage((blind.since_ns - margin_ns, blind.since_ns + margin_ns), lasted_ns)
+def _proved_by(down: Outage, seen: Outage, evidence: Evidence) -> Outage:
+    """Return an outage that was seen, with what overlapping downtimes add to it."""
+    # What was seen after the restarts counts too, unless the others can have written meanwhile.
+    is_quiet = not (seen.is_probable or _has_missed_writes(evidence, seen.began_ns[1]))
+    is_known = seen.shortest_ns and (seen.is_proved or is_quiet)
+    is_earlier = down.began_ns[1] < seen.began_ns[1]
+    earliest_ns = down.began_ns[0] if down.began_ns[1] < seen.began_ns[0] else seen.began_ns[0]
+    return replace(
+        seen,
+        began_ns=(earliest_ns, down.began_ns[1]) if is_earlier else seen.began_ns,
+        lasted_ns=max(seen.lasted_ns, down.lasted_ns) if is_known else down.lasted_ns,
+        is_proved=True,
+        is_probable=False,
+        is_begin_seen=seen.is_begin_seen or is_earlier,
+    )
 
 
-def _starts_ns(evidence: Evidence, since_ns: int, until_ns: int) -> dict[str, int]:
-    """Return the start of each voter whose old process was last seen before a period, and that started at its end."""
-    found = {}
-    for change in evidence.state.changes:
+def _downtimes(evidence: Evidence) -> dict[str, Outage]:
+    """Return the last time without each voter that was restarted: from its last report until its new process began.
+
+    If all servers fell silent together, the monitor may have been cut off. Then the start must have ended the silence.
+    """
+    found: dict[str, Outage] = {}
+    state, margin_ns = evidence.state, evidence.capabilities.status_period_ns + JITTER_NS
+    for change in (change for change in state.changes if change.kind == "restarted" and change.node in evidence.voters):
         started = evidence.observers[change.node].report.started_ns if change.node in evidence.observers else None
-        was_gone = change.kind == "restarted" and change.after_ns <= since_ns + evidence.paced(BLOCKED_NS)
-        if was_gone and started and max(since_ns, until_ns - _STARTUP_NS) <= started.value <= change.at_ns:
-            found[change.node] = started.value
-    return {node: at_ns for node, at_ns in found.items() if node in evidence.voters}
+        if started is None or started.value > change.at_ns:
+            continue
+        until_ns = started.value - NS  # an uptime has whole seconds
+        blind = (span for span in state.blind_spans[-20:] if 0 <= span.since_ns - change.after_ns <= margin_ns)
+        if has_slept(state, change.after_ns):
+            # It is only known to have been down while an outage was seen.
+            if state.outages and (seen := state.outages[-1]).lasted_ns > change.after_ns:
+                found[change.node] = Outage(seen.began_ns, min(seen.lasted_ns, until_ns))
+        elif all(span.until_ns and span.until_ns - started.value <= _STARTUP_NS for span in blind):
+            found[change.node] = Outage((change.after_ns - margin_ns, change.after_ns + margin_ns), until_ns)
+    return found
+
+
+def _overlap(evidence: Evidence, downtimes: Sequence[Outage]) -> Outage | None:
+    """Return the last time that is in too many of these downtimes for a quorum; None if there is none."""
+    for until_ns in sorted((down.lasted_ns for down in downtimes), reverse=True):
+        during = sorted(down.began_ns for down in downtimes if down.began_ns[1] < until_ns <= down.lasted_ns)
+        deciding = (began for count, began in enumerate(during, 1) if evidence.lacks_quorum_without(count))
+        if (began_ns := next(deciding, None)) is not None:
+            # A member outlives its last report if only its gateway was down at first.
+            wrote = any(began_ns[1] < rise.after_ns and rise.at_ns < until_ns for rise in evidence.state.writes.rises)
+            return None if wrote else Outage(began_ns, until_ns)
+    return None
 
 
 def _leaderless_until_ns(evidence: Evidence) -> int:
@@ -275,7 +299,7 @@ def _begin_outage(evidence: Evidence, new_term: int, *, is_leaderless: bool) -> 
     rises = [rise for rise in state.writes.rises if not 0 < new_term <= rise.term]
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
     after_ns = max([after_ns, *(outage.lasted_ns for outage in state.outages[-1:])])
-    if _is_busy(evidence, rises) and (new_term or _is_last(evidence, rises[-1])):
+    if is_busy(evidence, rises) and (new_term or _is_last(evidence, rises[-1])):
         # A majority still responds while writes are stalled, so that proves nothing then.
         worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(BLOCKED_NS)
         is_watched = rises[-1].at_ns >= watched_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
@@ -287,6 +311,15 @@ def _begin_outage(evidence: Evidence, new_term: int, *, is_leaderless: bool) -> 
     is_unseen = bool(new_term) and any((span.until_ns or 0) > after_ns for span in state.blind_spans[-1:])
     is_begin_seen = bool(after_ns) and (bool(rises) or not is_new) and not is_unseen
     return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
+
+
+def _begin_silence(evidence: Evidence, silent_ns: int) -> Outage:
+    """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
+    history = evidence.state.writes
+    earliest_ns, latest_ns = silent_ns - evidence.capabilities.status_period_ns, silent_ns
+    if is_busy(evidence, history.rises):
+        earliest_ns, latest_ns = history.rises[-1].after_ns, history.rises[-1].at_ns
+    return Outage((earliest_ns, latest_ns), latest_ns, is_begin_seen=history.since_ns < silent_ns)
 
 
 def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict) -> Outage:
@@ -357,6 +390,12 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
     if status is None:
         return history
     contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]
+    if not (evidence.has_peer_reports or is_busy(evidence, history.rises)):
+        # Commits are better evidence, because a follower names a lost leader until its election timeout.
+        named = (evidence.status(peer) for peer in evidence.voters if evidence.leader_of(peer) == leader)
+        contact_ns = [
+            min(own.after_ns, status.after_ns) - evidence.capabilities.status_period_ns for own in named if own
+        ]
     times_ns = sorted([status.after_ns, *contact_ns], reverse=True)
     led_ns = times_ns[evidence.quorum - 1] if len(times_ns) >= evidence.quorum else 0
     return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.reachability_cases import assess_member, is_any_back
+from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -18,7 +19,8 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 
     Unlike `assess_member`, this keeps a member lost until a report shows that it is back, or no such report can arrive.
     """
-    found = {node: assess_member(node, evidence, leadership) for node in evidence.state.members}
+    silent = silent_servers(evidence)
+    found = {node: assess_member(node, evidence, leadership, silent.get(node)) for node in evidence.state.members}
     members = {node: _keep_lost(member, evidence) for node, member in found.items()}
     lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
     if is_any_back(lost, evidence):
@@ -41,6 +43,8 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
         return member
     if member.is_lost:
         return replace(member, since_ns=before.since_ns)
+    if before.silence and member.id in evidence.observers and evidence.observers[member.id].is_excused:
+        return member
     is_silent = member.id not in evidence.valid and not evidence.measurements(member.id)
     if is_silent and member.reachability is Reachability.UNKNOWN and evidence.valid and evidence.is_watched(member.id):
         return before

@@ -1,6 +1,7 @@
 """What the present reports show about one member.
 
 That the monitor cannot reach a member is a statement about the monitor. Whether the member is down, its peers know.
+If no server reports on its peers, the member's silence and its own statuses decide instead.
 The first of `_CASES` that applies decides. Each names a run on a real cluster that needs it, which the tests replay.
 """
 
@@ -17,9 +18,9 @@ from helios_desktop.core.cluster.health.leader import Leadership, is_reported_st
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.health.witness import find_witness
 from helios_desktop.core.cluster.state import ObserverState
-from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role, Sourced
+from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason, Silence
+from helios_desktop.core.model.observation import Cause, Observation
+from helios_desktop.core.model.report import MemberReport, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
 _PEERS_REPORT_NS: Final = 8 * NS
@@ -41,11 +42,12 @@ class _Member:
         role: The role that the member reports. Only the leader of the cluster is called leader.
         witness: The peer whose report shows whether the member responds; "" for none.
         contact: What the witness reports about the member.
+        silent: The member's server if it does not respond, and that counts: see `silent_servers`.
         last_ns: When the monitor last got a message from the member; None if it never did.
     """
 
-    def __init__(self, node: str, evidence: Evidence, leadership: Leadership) -> None:
-        self.node, self.evidence, self.leadership = node, evidence, leadership
+    def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:
+        self.node, self.evidence, self.leadership, self.silent = node, evidence, leadership, silent
         self.observer, self.valid = evidence.observers.get(node), evidence.valid.get(node)
         self.own = None if self.observer is None else self.observer.report.last_report
         role = Role.UNKNOWN if self.valid is None or self.valid.report.role is None else self.valid.report.role.value
@@ -59,7 +61,8 @@ class _Member:
     ) -> MemberHealth:
         """Return its state. `text` follows its name."""
         reason = Reason.of_member(self.node, text, _LEVELS.get(reachability, Health.DEGRADED), shown_by)
-        return MemberHealth(self.node, self.role, reachability, reason, since_ns)
+        other_role = "" if self.valid is None else self.valid.report.other_role
+        return MemberHealth(self.node, self.role, reachability, reason, since_ns, other_role=other_role)
 
     def runs_but_is_lost(self, text: str, shown_by: Observation | None, since_ns: int | None = None) -> MemberHealth:
         """Return its state if it reports to the monitor, but takes no part.
@@ -73,15 +76,16 @@ class _Member:
         return self.has(Reachability.PARTITIONED if is_cut_off else Reachability.UNREACHABLE, text, shown_by, since_ns)
 
 
-def assess_member(node: str, evidence: Evidence, leadership: Leadership) -> MemberHealth:
+def assess_member(node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> MemberHealth:
     """Return the role and the reachability of one member, as the current reports show them.
 
     Args:
         node: A key of `evidence.state.members`.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
+        silent: The member's entry in `silent_servers`, if it has one.
     """
-    member = _Member(node, evidence, leadership)
+    member = _Member(node, evidence, leadership, silent)
     found = next(found for case in _CASES if (found := case(member)) is not None)
     if found.since_ns is None:
         return found
@@ -98,6 +102,16 @@ def _reachable_until_ns(node: str, evidence: Evidence) -> int:
             return until_ns
         until_ns = span.since_ns
     return 0
+
+
+def _silent(member: _Member) -> MemberHealth | None:
+    """It does not respond to the monitor, and no peer can say more. Run: `plain-follower-killed-for-good`."""
+    if (server := member.silent) is None:
+        return None
+    since_ns = server.traffic.last_ns or server.gone_ns
+    found = member.has(Reachability.UNREACHABLE, "does not respond", _latest_report(member.evidence), since_ns)
+    role = Role.LEADER if member.node == member.leadership.leader else found.role
+    return replace(found, role=role, silence=Silence(server.gone_ns, server.connection.failure is Cause.REFUSED))
 
 
 # --- The leader -------------------------------------------------------------------------------------------------------
@@ -269,6 +283,55 @@ def _is_steady(member: _Member, contact: PeerContact) -> bool:
 # --- Only its own server reports on it --------------------------------------------------------------------------------
 
 
+def _left_out(member: _Member) -> MemberHealth | None:
+    """Its own status shows that it does not follow the leader, and no peer can say more.
+
+    Runs: `plain-leader-cut-off-for-good`, `plain-leader-with-minority`, `plain-follower-cut-off`.
+    """
+    evidence, observer = member.evidence, member.valid
+    if evidence.has_peer_reports or observer is None or (status := observer.report.status) is None:
+        return None
+    why, since_ns = _why_left_out(member, observer.report)
+    before = evidence.state.health.members.get(member.node)
+    if before is not None and before.reachability is Reachability.PARTITIONED:
+        if not why and _follows(member):
+            return None
+        return member.has(Reachability.PARTITIONED, why or "is still cut off", member.own)
+    # A process that has just started or continued needs a moment to find its leader.
+    settled_ns = status.at_ns - evidence.cut_off_ns
+    is_settled = evidence.is_running(member.node, settled_ns) and (observer.connection.opened_ns or 0) <= settled_ns
+    return member.has(Reachability.PARTITIONED, why, member.own, since_ns) if why and is_settled else None
+
+
+def _why_left_out(member: _Member, report: MemberReport) -> tuple[str, int]:
+    """Return what shows that a member is left out, and since when; "" if nothing does."""
+    evidence, leadership, last = member.evidence, member.leadership, report.statuses[-1]
+    led_ns, term = _later_leader_ns(report.term, evidence, leadership), report.present_term
+    if last.after_ns > led_ns + NS and last.term == term:
+        return f"is still in term {term}", int(led_ns)
+    unled = list(takewhile(lambda status: status.has_leader is False, reversed(report.statuses)))
+    has_lasted = bool(unled) and last.after_ns - unled[-1].at_ns >= evidence.capabilities.contact_timeout_ns - NS
+    if has_lasted and evidence.has_no_leader(member.node) and _are_others_led(member, last.after_ns):
+        return "has no leader although the others have one", unled[-1].at_ns
+    standing = list(takewhile(lambda status: status.commit_index == last.commit_index, reversed(report.statuses)))
+    # Some servers pass on a commit only with the next entry.
+    missed = (rise for rise in evidence.state.writes.rises if rise.progress > (last.commit_index or math.inf) + 1)
+    first = next(missed, None)
+    if leadership.exists and len(standing) > 1 and first is not None and first.at_ns < last.after_ns - 2 * NS:
+        return "commits nothing although the others do", standing[-1].at_ns
+    return "", 0
+
+
+def _follows(member: _Member) -> bool:
+    """Return whether it is in the term of the leader, and does not deny that leader."""
+    evidence, leadership = member.evidence, member.leadership
+    if member.valid is None or not leadership.exists or evidence.has_no_leader(member.node):
+        return False
+    term, status = member.valid.report.present_term, evidence.status(member.node)
+    pairs = (term, leadership.term), (status and status.leader, leadership.leader)
+    return all(None in pair or pair[0] == pair[1] for pair in pairs)
+
+
 def _leaderless(member: _Member) -> MemberHealth | None:
     """It has no leader, as in any election. Run: `monitor-with-minority`."""
     if not member.evidence.has_no_leader(member.node):
@@ -317,7 +380,7 @@ def _follower(member: _Member) -> MemberHealth | None:
         is_following = status is not None and (status.leader, status.term) == (leadership.leader, leadership.term)
     else:
         # A follower that still gets heartbeats may be unable to send. Only the leader knows, if it reports that.
-        is_following = leader is not None and _reports_no_contacts(leader, evidence)
+        is_following = leader is not None and _reports_no_contacts(leader, evidence) and _follows(member)
     if is_following or leadership.exists is False or leadership.gets_no_responses:
         return member.has(Reachability.REACHABLE, "reports that it is running", member.own)
     text = "is running. It is unknown whether the leader gets its responses"
@@ -383,7 +446,7 @@ def _refusing(member: _Member) -> MemberHealth | None:
 def _replaced_leader(member: _Member) -> MemberHealth | None:
     """It led, and monitor and followers lost it together. Run: `go-gateway-dropped-then-leader-killed`."""
     evidence, observer = member.evidence, member.observer
-    if observer is None or not observer.report.has_role(Role.LEADER):
+    if observer is None or not (evidence.has_peer_reports and observer.report.has_role(Role.LEADER)):
         return None
     # A candidate can be the one that is cut off, unless the leader's own process refuses connections.
     has_ended = observer.is_refused and observer.capabilities.is_own_process
@@ -409,12 +472,15 @@ def _unreported(member: _Member) -> MemberHealth:
     evidence, text = member.evidence, "does not report to the monitor, and no peer reports on it"
     if evidence.has_joined(member.node, evidence.cut_off_ns):
         text = "was added. There is no report about it yet"
+    elif member.observer is not None and member.observer.is_late:
+        text = "reports over a slow link, so its messages arrive late"
     elif evidence.is_connecting(member.node):
         text = "has not reported yet: the monitor is still connecting"
     return member.has(Reachability.UNKNOWN, text, None)
 
 
 _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
+    _silent,
     _unanswered_leader,
     _leader,
     _reported_stopped,
@@ -423,6 +489,7 @@ _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
     _silent_to_all,
     _silent_to_witness,
     _responding,
+    _left_out,
     _leaderless,
     _other_claimant,
     _follower,

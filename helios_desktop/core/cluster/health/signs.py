@@ -21,13 +21,13 @@ REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTi
 MIN_BACKLOG: Final = 5
 """Fewer entries are only in flight. Our choice, fitted to runs with faults."""
 MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
-_REGULAR_RISES: Final = 4  # our choice: three pauses show how often a cluster writes
 _IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
 _SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
 BEYOND_DISTANCE_MS: Final = 500
 """No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
 SLOW_SYNC_MS: Final = 250.0  # our choice for the mean WAL sync, fitted to runs with slow disks
 HICCUP_MS: Final = 2_000  # our choice: cloud disks stall for a second on any ordinary day
+_RETRANSMISSION: Final = 3  # in our runs, a lost packet delayed a response by up to three round trips
 STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU time responded in 0.2 to 0.6 s
 
 
@@ -83,16 +83,18 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member seems to lack CPU time: both its status and its metrics are at least `STARVED_MS` late.
 
-    A slow disk or an overload delays only one of the two. The threshold is raised by the delay of the fastest other
-    member, up to `BEYOND_DISTANCE_MS`, because the monitor's own link can cause that part.
+    A slow disk or an overload delays only one of the two. The fastest other member shows what a round trip on the
+    monitor's own link can take, up to `BEYOND_DISTANCE_MS`. The threshold is raised by `_RETRANSMISSION` times that.
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
         return False
-    others = [max(found) for other in evidence.valid if other != node and (found := _delays_ms(evidence, other))]
-    return min(delays_ms) >= STARVED_MS + min([BEYOND_DISTANCE_MS, *others])
+    others = (statuses_of(evidence, other)[-6:] for other in evidence.valid if other != node)
+    # The second slowest, so that it already shows a link that has become slow, and still shows one that was.
+    trips_ms = [sorted(status.at_ns - status.after_ns for status in last)[-2:][0] / 1e6 for last in others if last]
+    return min(delays_ms) >= STARVED_MS + _RETRANSMISSION * min([BEYOND_DISTANCE_MS, *trips_ms])
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
@@ -223,19 +225,8 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 
 
 def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
-    """Return whether a leader reports that, or else its regular writes ended when a majority stopped reporting."""
-    status, rises = evidence.status(leader), evidence.state.writes.rises
-    if status is None or status.role is not Role.LEADER:
-        return False
-    if evidence.contacts(leader) or len(rises) < _REGULAR_RISES:
-        return evidence.can_commit(leader) is False
-    silent = evidence.voters & evidence.observers.keys() - evidence.valid.keys()
-    losses_ns = sorted(evidence.observers[node].report.reported_ns for node in silent)
-    lost_ns = max(losses_ns[: len(evidence.voters) - evidence.quorum + 1], default=0)  # the one that was too many
-    pause_ns = max(after.at_ns - before.at_ns for before, after in pairwise(rises[-_REGULAR_RISES:]))
-    has_ended_with_them = abs(rises[-1].after_ns - lost_ns) <= pause_ns + evidence.capabilities.status_period_ns
-    is_overdue = status.at_ns - rises[-1].at_ns > pause_ns + BLOCKED_NS
-    return evidence.lacks_quorum_without(len(silent)) and has_ended_with_them and is_overdue
+    status = evidence.status(leader)
+    return status is not None and status.role is Role.LEADER and evidence.can_commit(leader) is False
 
 
 def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:

@@ -6,14 +6,13 @@ entries that are refused. The evidence is `MemberStatus.progress`, and the `sign
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
-from itertools import pairwise
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import signs
-from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health import commits, signs
+from helios_desktop.core.cluster.health.evidence import Evidence, quorum_of
 from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_steady_follower
 from helios_desktop.core.cluster.health.round_trips import (
     Interval,
@@ -28,8 +27,6 @@ from helios_desktop.core.model.report import Measurement, Role
 from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
-_MAX_GAP_NS: Final = 30 * NS
-"""A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
 _MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
 _SUSPICIOUS_NS: Final = 600 * NS
 """For this long after regular writes end, "idle" needs proof that nothing waits. Our choice of a round number."""
@@ -47,6 +44,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
         text: The verdict as a sentence for the user.
         blocked: The members that can apply no write, each with a phrase such as `has no leader`.
         troubled: If writes are slow: the members that take part, but whose clients' writes wait or fail.
+        silent_ns: Since when the members that do not respond to the monitor leave no quorum; 0 if they do not.
     """
 
     name: str = "unknown"
@@ -54,6 +52,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     text: str = _UNKNOWN
     blocked: Mapping[str, str] = MappingProxyType({})
     troubled: tuple[str, ...] = ()
+    silent_ns: int = 0
 
     @property
     def is_blocked_here(self) -> bool:
@@ -63,6 +62,11 @@ class WriteVerdict(Struct, frozen=True, gc=False):
         seen since an outage began.
         """
         return self.name in ("blocked_here", "still_blocked")
+
+    @property
+    def is_probably_stopped(self) -> bool:
+        """Whether the members that do not respond to the monitor leave no quorum, and nothing was committed since."""
+        return self.name == "silent_quorum"
 
     @property
     def is_refused(self) -> bool:
@@ -164,7 +168,34 @@ class _Facts:
     def quorum_is_lost(self) -> bool:
         """So many voters are lost that the others are no quorum, and no leader was seen to commit without them."""
         evidence, lost = self.evidence, sum(self.members[node].is_lost for node in self.evidence.voters)
-        return evidence.lacks_quorum_without(lost) and not any(map(evidence.commits_without_majority, self.claimants))
+        has_committed = self.silent_quorum_ns and commits.has_committed_since(evidence, self.silent_quorum_ns)
+        is_refuted = has_committed or any(map(evidence.commits_without_majority, self.claimants))
+        return evidence.lacks_quorum_without(lost) and not is_refuted
+
+    @cached_property
+    def silent_quorum_ns(self) -> int:
+        """Since when silent members leave no quorum, together with those that cannot write; 0 if they do not."""
+        evidence = self.evidence
+        # A member with an unknown role may have no vote, and does not make up for one that has.
+        voters = [self.members[node] for node in evidence.voters]
+        voters = [member for member in voters if member.is_lost or not member.other_role]
+        blocked = self.blocked if self.leadership.exists is not False else {}  # otherwise it can be just an election
+        left = sum(not (member.is_lost or member.id in blocked) for member in voters)
+        gone_ns = sorted(member.silence.gone_ns for member in voters if member.silence)
+        lacking = quorum_of(len(voters)) - left
+        return gone_ns[-min(lacking, len(gone_ns))] if gone_ns and lacking > 0 else 0
+
+    @property
+    def quorum_is_silent(self) -> bool:
+        """Silent members leave no quorum, and nothing was committed since, or a busy cluster no longer commits."""
+        evidence, since_ns = self.evidence, self.silent_quorum_ns
+        # An election needs a quorum too, and the first commit can take until the next status.
+        leader = evidence.valid.get(self.leadership.leader or "")
+        role = None if leader is None else leader.report.role
+        is_new = role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns
+        if is_new or not (since_ns and commits.is_commit_overdue(evidence)):
+            return False
+        return commits.have_commits_ended(evidence) or not commits.has_committed_since(evidence, since_ns)
 
     # Why the last writes may prove nothing
 
@@ -175,7 +206,9 @@ class _Facts:
         last = next(reversed(evidence.state.outages), None)
         if last is None or last.ended_ns is not None or (rises and rises[-1].at_ns > last.began_ns[1]):
             return False
-        is_recent = not last.is_leaderless and evidence.now_ns - last.lasted_ns <= evidence.cut_off_ns
+        is_recent = (
+            not (last.is_leaderless or last.is_probable) and evidence.now_ns - last.lasted_ns <= evidence.cut_off_ns
+        )
         return is_recent or any(node in self.blocked for node in self.claimants)
 
     @property
@@ -196,13 +229,13 @@ class _Facts:
         if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid:
             return False
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
-        return self.quiet_ns <= _MAX_GAP_NS and all(rise.after_ns < due_ns for rise in self.history.rises)
+        return self.quiet_ns <= commits.MAX_GAP_NS and all(rise.after_ns < due_ns for rise in self.history.rises)
 
     @property
     def leader_has_gone(self) -> bool:
         """The last leader is no longer known to lead, and the recent writes can all have been its last ones."""
         last = next(reversed(self.evidence.state.leaderships), None)
-        if last is None or self.leadership.leader is not None or self.quiet_ns > _MAX_GAP_NS:
+        if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
             return False
         gone_ns = last.until_ns or self.evidence.now_ns
         return all(rise.term <= (last.term or rise.term) and rise.after_ns < gone_ns for rise in self.history.rises)
@@ -246,7 +279,12 @@ class _Facts:
     def wrote_just_now(self) -> bool:
         """The last statuses showed a write. Without a leader, that is evidence only for a moment."""
         period_ns = self.evidence.capabilities.status_period_ns if self.is_led else 0
-        return self.quiet_ns <= period_ns + self.evidence.paced(2 * NS)
+        return self.quiet_ns <= period_ns + self.evidence.paced(2 * NS) and not self.has_paused
+
+    @cached_property
+    def has_paused(self) -> bool:
+        """The cluster was busy, and a status shows that it has stopped committing."""
+        return commits.have_commits_ended(self.evidence)
 
     @cached_property
     def troubled(self) -> tuple[str, ...]:
@@ -266,27 +304,30 @@ class _Facts:
             return False
         return not any(node in self.blocked or signs.has_waiting(evidence, node) for node in active)
 
-    @cached_property
-    def usual_pause_ns(self) -> int:
-        """The longest of the last pauses between writes, without idle times; 0 if there are too few."""
-        gaps_ns = [after.at_ns - before.at_ns for before, after in pairwise(self.history.rises)]
-        return max((gap_ns for gap_ns in gaps_ns if gap_ns <= _MAX_GAP_NS and len(gaps_ns) > 2), default=0)
-
     @property
     def wrote_on_time(self) -> bool:
         """The next write is not overdue."""
-        return self.quiet_ns <= max(self.evidence.capabilities.status_period_ns, self.usual_pause_ns) + 2 * NS
+        return (
+            self.quiet_ns
+            <= max(self.evidence.capabilities.status_period_ns, commits.usual_pause_ns(self.evidence)) + 2 * NS
+        )
 
     @property
     def wrote_as_usual(self) -> bool:
         """The last write is within three usual pauses, so that a write every few seconds does not flicker."""
-        return self.quiet_ns <= min(max(3 * self.usual_pause_ns, self.evidence.paced(_MIN_IDLE_NS)), _MAX_GAP_NS)
+        return self.quiet_ns <= min(
+            max(3 * commits.usual_pause_ns(self.evidence), self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS
+        )
 
     @property
     def paused_unmeasured(self) -> bool:
         """Regular writes have ended lately, and the metrics that would show pending ones are missing."""
         evidence = self.evidence
-        was_regular = len(self.history.rises) == KEPT_RISES and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
+        was_regular = (
+            len(self.history.rises) == KEPT_RISES
+            and commits.usual_pause_ns(self.evidence)
+            and self.quiet_ns <= _SUSPICIOUS_NS
+        )
         is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, self.active))
         return bool(was_regular) and is_unmeasured
 
@@ -295,7 +336,7 @@ class _Facts:
         """For how long no write has been seen, as a sentence."""
         evidence = self.evidence
         seen_ns = min(self.quiet_ns, evidence.now_ns - self.history.since_ns)
-        is_long = seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
+        is_long = self.has_paused or seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
         return f"No writes for {age_text(seen_ns)}." if is_long and self.history.highest else "No writes seen yet."
 
 
@@ -323,6 +364,7 @@ _VERDICTS: Final = (
     _Row("stuck_leader", lambda f: f.leader_is_stuck, Writes.STOPPED),
     _Row("no_leader", lambda f: f.election_fails, Writes.STOPPED),
     _Row("no_quorum", lambda f: f.all_seen_are_blocked and f.quorum_is_blocked, Writes.STOPPED),
+    _Row("silent_quorum", lambda f: f.quorum_is_silent, Writes.UNKNOWN, "Writes are probably stopped."),
     _Row("blocked_here", lambda f: f.all_seen_are_blocked and not f.is_connecting, Writes.UNKNOWN, _BLOCKED_HERE),
     _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, "No write has been seen since the outage began."),
     _Row("unobserved", lambda f: not f.evidence.valid, Writes.UNKNOWN),
@@ -335,7 +377,7 @@ _VERDICTS: Final = (
     _Row("following", lambda f: f.sees_only_followers and f.wrote_on_time, Writes.WORKING),
     _Row("overdue", lambda f: f.sees_only_followers and f.wrote_as_usual, Writes.UNKNOWN),
     _Row("waiting", lambda f: not (f.is_led and f.nothing_waits), Writes.UNKNOWN),
-    _Row("usual_pause", lambda f: f.wrote_as_usual, Writes.WORKING),
+    _Row("usual_pause", lambda f: f.wrote_as_usual and not f.has_paused, Writes.WORKING),
     _Row("unmeasured", lambda f: f.paused_unmeasured, Writes.UNKNOWN, _UNMEASURED),
     _Row("idle", lambda _facts: True, Writes.IDLE),
 )
@@ -354,7 +396,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     row = next(row for row in _VERDICTS if row.holds(facts))
     text = (row.text or _TEXTS[row.writes]).format(quiet=facts.quiet_text, age=age_text(facts.quiet_ns))
     troubled = (facts.slow_syncers or facts.troubled) if row.writes is Writes.SLOW else ()
-    return WriteVerdict(row.name, row.writes, text, facts.blocked, troubled)
+    return WriteVerdict(row.name, row.writes, text, facts.blocked, troubled, facts.silent_quorum_ns)
 
 
 def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:

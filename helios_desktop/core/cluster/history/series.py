@@ -679,7 +679,11 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
         for observer in state.observers.values()
         if (latency := present_latency(observer, state.now_ns)) and latency.at_ns >= off_ns and _ranges(observer)
     )
-    return min(reporters, key=lambda observer: (not observer.report.has_role(Role.LEADER), observer.name), default=None)
+
+    def rank(observer: ObserverState) -> tuple[bool, bool, str]:
+        return observer.node != state.health.leader, not observer.report.has_role(Role.LEADER), observer.name
+
+    return min(reporters, key=rank, default=None)
 
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:

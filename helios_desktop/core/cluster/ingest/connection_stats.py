@@ -17,8 +17,9 @@ from helios_desktop.core.cluster.state import (
     RateSample,
     Traffic,
 )
-from helios_desktop.core.model.event import Event, Gap, one_line
+from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, one_line
 from helios_desktop.core.model.event_types import PUSHED, topic_of
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import (
     FAILED,
@@ -87,6 +88,8 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
+    if reading.is_partly_parsed:
+        after = replace(after, skipped=one_line(", ".join(frame.unread if frame else ())) or "a part")
     if reason := _why_not_understood(reading):
         after = replace(after, not_understood=Sourced(reason, replace(observation, text=observation.text[:_QUOTED])))
     return after
@@ -98,9 +101,6 @@ def _why_not_understood(reading: Reading[Any]) -> str:
         return one_line(frame.body.reason)
     if frame is not None and isinstance(frame.body, Unknown):
         return one_line(f"its type “{frame.type}” is unknown")
-    if reading.is_partly_parsed:
-        parts = ", ".join(frame.unread if frame else ()) or "a part"
-        return one_line(f"left out because of a wrong type or size: {parts}")
     return "it does not have the expected form" if reading.is_malformed else ""
 
 
@@ -178,7 +178,7 @@ def close_connection(observer: ObserverState) -> ObserverState:
         observer,
         raft_disabled=None,
         connection=replace(observer.connection, opened_ns=None, is_catching_up=False),
-        traffic=replace(observer.traffic, topics=topics),
+        traffic=replace(observer.traffic, topics=topics, rtt_ns=None),
         freshness=replace(observer.freshness, is_stale=True),
     )
 
@@ -243,6 +243,13 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
         observation: What ended the gap. It gives the event its time.
     """
     return Event("gap", observation.received_ns, "", gap.observer, node, gap, observation, (observation,))
+
+
+def slow_link_event(observer: ObserverState, node: str, observation: Observation) -> Event:
+    """Return the `connection_slow` event for an observer that `observation` has made late. `node` is "" if unknown."""
+    detail = observer.connection.detail or f"the link is slow, and a ping took {age_text(observer.traffic.rtt_ns or 0)}"
+    body = ConnectionEvent(Phase.LIVE, Cause.SLOW_LINK, detail, 0, None)
+    return Event("connection_slow", observation.received_ns, "", observer.name, node, body, observation, (observation,))
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:

@@ -23,7 +23,7 @@ from helios_desktop.core.model.sentences import capitalized, members_text, sorte
 
 HEALTH: Final = "health"
 """The topic of all incidents that are not about a standing condition."""
-SILENCE: Final = frozenset({"unreachable", "not_responding"})
+SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication", "slow_requests", "failed_requests"})
 STALLS: Final = DELAYS | {"not_applying"}
 """For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself.
@@ -177,7 +177,8 @@ class Rule:
     """How one kind of fault is detected, described and handled. The docstring of the rule's file says when it fires.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
-    members: `{is}`, `{was}`, `{has}`, `{its}`, `{each}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, `{where}`.
+    members: `{is}`, `{was}`, `{has}`, `{does}`, `{its}`, `{each}`, `{where}`, `{s}` after a verb, and `{pl}` or `{es}`
+    after a noun.
 
     Attributes:
         name: The name of the rule's file, and the `cause` of its findings and incidents.
@@ -411,6 +412,7 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
         "is": "is" if is_one else "are",
         "was": "was" if is_one else "were",
         "has": "has" if is_one else "have",
+        "does": "does" if is_one else "do",
         "each": "" if is_one else "each ",
         "its": "its" if is_one else "their",
         "s": "s" if is_one else "",

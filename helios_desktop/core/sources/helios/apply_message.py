@@ -29,6 +29,7 @@ from helios_desktop.core.model.report import (
     Role,
     Sourced,
     role_of,
+    safe_name,
     with_status,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -37,6 +38,7 @@ _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+_MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # no shorter round trip counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
 """Errors after a longer silence are timeouts, not refusals. Our choice: on the Go server, they take two minutes."""
@@ -45,7 +47,7 @@ _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 
 
 def apply_status(
-    report: MemberReport, status: Status, observation: Observation, after_ns: int, offset_ns: int
+    report: MemberReport, status: Status, observation: Observation, times_ns: tuple[int, int], *, is_unled: bool
 ) -> MemberReport:
     """Return the report, updated with a status.
 
@@ -53,16 +55,17 @@ def apply_status(
         report: The node's report so far.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        after_ns: The earliest time, in epoch nanoseconds by our clock, at which the status can have been made.
-        offset_ns: The gateway's clock minus ours.
+        times_ns: The earliest time, in epoch nanoseconds by our clock, at which the status can have been made; and the
+            gateway's clock minus ours.
+        is_unled: If the status names no leader, the node has none. Some servers never name one.
     """
-    role, peers = role_of(status.state), status.peer_details
+    role, peers, (after_ns, offset_ns) = role_of(status.state), status.peer_details, times_ns
     leader = None if role is Role.CANDIDATE else status.leader_id
     has_leader = None
     if leader is not None or role is Role.LEADER:
         has_leader = True
-    elif role is Role.CANDIDATE or status.leader == "":
-        has_leader = False  # the Go gateway names no leader on any follower, but in another form
+    elif role is Role.CANDIDATE or is_unled:
+        has_leader = False
     position = MemberStatus(
         after_ns,
         observation.received_ns,
@@ -77,6 +80,7 @@ def apply_status(
     )
     by_peer, is_first = latency_by_peer(status), report.status is None
     report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
+    report = _with_other_role(report, status.state)
     if by_peer:
         # The Go gateway has no figures about a peer while the first request to it hangs.
         unanswered = {peer.id: PeerLatency(peer.id, last_contact_unix=0) for peer in peers}
@@ -86,12 +90,22 @@ def apply_status(
         itself = Sourced((ListedMember(status.node_id),), observation) if is_first else None
         return replace(report, node=status.node_id, members=itself, hides_members=is_first or report.hides_members)
     addresses = dict.fromkeys(status.peer_ids or (), "") | {peer.id: peer.address for peer in peers}
-    is_twice = status.node_id in addresses
+    # Some servers list all members. But a node does not replicate its log to itself.
+    is_twice = (status.peer_ids or ()).count(status.node_id) > 1 or status.node_id in {
+        *by_peer,
+        *position.match_indices,
+    }
     addresses[status.node_id] = ""
     listed, known = tuple(ListedMember(*member) for member in sorted(addresses.items())), report.members
     if known is None or known.value != listed or known.observation.epoch != observation.epoch:
         known = Sourced(listed, observation)
     return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice, hides_members=False)
+
+
+def _with_other_role(report: MemberReport, state: str | None) -> MemberReport:
+    is_other = state and report.has_role(Role.UNKNOWN) and state.lower() != Role.UNKNOWN
+    other_role = safe_name(state or "")[:_MAX_ROLE] if is_other else ""
+    return report if other_role == report.other_role else replace(report, other_role=other_role)
 
 
 def apply_contacts(
@@ -175,11 +189,12 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
     is_known = report.has_role(role)
     # The Go gateway leaves the term at 0, which means that it is unknown (wire.md §3).
     if is_known and (change.term <= 0 or change.term == report.present_term):
-        return report
+        return _with_other_role(report, change.new_state)
     term = report.term
     if change.term != report.present_term or change.term <= 0:
         term = Sourced(change.term, observation) if change.term > 0 else None
-    return replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
+    report = replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
+    return _with_other_role(report, change.new_state)
 
 
 def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:

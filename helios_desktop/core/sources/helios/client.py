@@ -1,12 +1,12 @@
 """The HTTP client of one session, over aiohttp: login, refresh, REST requests, and opening the WebSocket."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, replace
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import aiohttp
 from aiohttp import hdrs
@@ -82,6 +82,19 @@ class RestResponse:
     failure: Failure | None = None
 
 
+class _CountingProtocol(asyncio.Protocol):
+    """Stands before aiohttp's protocol, which reports only whole messages."""
+
+    def __init__(self, protocol: Any, on_bytes: Callable[[int], None]) -> None:
+        self._protocol, self._on_bytes = protocol, on_bytes
+        for name in ("connection_lost", "eof_received", "pause_writing", "resume_writing"):
+            setattr(self, name, getattr(protocol, name))
+
+    def data_received(self, data: bytes) -> None:
+        self._protocol.data_received(data)
+        self._on_bytes(len(data))
+
+
 class GatewayClient:
     """Sends the requests of one session to its gateway. Create it on a running event loop, and `close` it.
 
@@ -92,19 +105,28 @@ class GatewayClient:
         endpoint: The gateway and its credentials.
         node: The value for `?node=`; None to omit the parameter.
         protocols: The subprotocols that the WebSocket offers.
+        on_bytes: Gets the size of each piece of data that arrives on a WebSocket, even within a message.
 
     Attributes:
         has_sent_upgrade: Whether the gateway may have opened the last WebSocket that was requested.
         redactor: Knows every secret that was sent to the gateway.
     """
 
-    def __init__(self, endpoint: Endpoint, *, node: str | None = None, protocols: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        endpoint: Endpoint,
+        *,
+        node: str | None = None,
+        protocols: Sequence[str] = (),
+        on_bytes: Callable[[int], None] | None = None,
+    ) -> None:
         """Prepare a client without connecting."""
         self.has_sent_upgrade = False
         self._address = endpoint.address
         self._credentials = endpoint.credentials
         self._node = node
         self._protocols = protocols
+        self._on_bytes = on_bytes
         self._socket_token = ""
         self._refusal_status = 0
         self._is_blocked = False
@@ -300,6 +322,9 @@ class GatewayClient:
     ) -> aiohttp.ClientResponse:
         """Raise `CallError` for an error or a redirect, with the server's message, which aiohttp would discard."""
         response = await send(request)
+        transport = response.connection and response.connection.transport
+        if response.status == HTTPStatus.SWITCHING_PROTOCOLS and transport and self._on_bytes:
+            transport.set_protocol(_CountingProtocol(transport.get_protocol(), self._on_bytes))
         # The response to a login is judged by its body.
         is_page = request.method == hdrs.METH_GET and is_web_page(response.headers, "")
         if response.status in {101, 204} or (response.status == 200 and not is_page):

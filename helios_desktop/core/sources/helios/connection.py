@@ -62,6 +62,7 @@ _CONNECTED_OR_CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECT
 _COSTLY: Final = frozenset({Cause.MESSAGE_TOO_BIG, Cause.TOO_SLOW, Cause.TOO_MANY, Cause.LOGIN_EXPIRED})
 _STATUS_ONLY: Final = frozenset({RestCall.STATUS})
 _WRONG_ADDRESS: Final = frozenset({Cause.NOT_HELIOS, Cause.NOT_FOUND})
+_SLOW: Final = Failure(Cause.SLOW_LINK, "the link is slow, and a large message is still arriving")
 _NO_CALLS: Final[frozenset[RestCall]] = frozenset()
 
 
@@ -171,6 +172,13 @@ class Connection:
             return False
         socket.on_frame(now_ns)
         return True
+
+    def accept_bytes(self, size: int, now_ns: int) -> bool:
+        """Note that `size` bytes arrived on the WebSocket at `now_ns`. Return whether `step` has to announce that."""
+        if self._socket is None:
+            return False
+        self._socket.on_bytes(size, now_ns)
+        return self._socket.is_slow and self.phase is Phase.LIVE and self._reason != _SLOW
 
     def is_current(self, epoch: int) -> bool:
         """Return whether the WebSocket numbered `epoch` is still in use, so that frames can be sent."""
@@ -417,7 +425,7 @@ class Connection:
             self._emit(self._authenticator.fetch_token())
 
     def _announce_missing_data(self) -> None:
-        """While the WebSocket works, announce which REST data is missing, and why."""
+        """While the WebSocket works, announce which data is missing or late, and why."""
         if self.phase is not Phase.LIVE:
             return
         missing = ", ".join(BODY_TYPES[call.source].replace("_", " ") for call in self._scheduler.denied)
@@ -427,6 +435,7 @@ class Connection:
         else:
             reason = Failure(Cause.REST_REFUSED, missing) if missing else Failure(Cause.NONE)
             reason = next(iter(self._too_large.values()), reason)
+            reason = _SLOW if self._socket is not None and self._socket.is_slow else reason
         if reason != self._reason:
             self._set_phase(self.phase, reason)
 

@@ -6,6 +6,7 @@ clock and the uptime of the node show the order.
 """
 
 import hashlib
+from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final
 
@@ -27,6 +28,7 @@ from helios_desktop.core.model.messages import (
     Snapshot,
     StateChange,
     Status,
+    StatusLeader,
     Uptime,
     UptimeHistory,
 )
@@ -43,7 +45,9 @@ from helios_desktop.core.model.report import (
     Capabilities,
     MemberReport,
     Restart,
+    Role,
     Sourced,
+    role_of,
     safe_name,
 )
 from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
@@ -67,6 +71,7 @@ _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
 MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
 """If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
+_MAX_PINGS: Final = 60  # those of five minutes
 _FIRST_ERROR_STATUS: Final = 400
 _DOCUMENTED: Final = Capabilities(dialect="documented")
 _NUMBERED: Final = Capabilities(numbers_messages=True, dialect="documented")
@@ -96,9 +101,11 @@ class Memory(Struct, frozen=True, gc=False):
         previous_seq: `seq` of the last connection, until the first message shows whether the gateway continues there.
         ended_boot: `boot` of the last simulation that ended.
         recent_pushes: The `_fingerprint` of the last pushed changes, to recognise one that arrives twice.
-        ping_ns: When the unanswered JSON ping was sent, in epoch nanoseconds; None if there is none.
+        names_leader: The node has named another one as its leader.
+        is_unled: If the last status names no leader, the node has none.
+        pings_ns: When the last unanswered JSON pings were sent, in epoch nanoseconds, oldest first.
         rtt_ns: The round-trip time of the last answered ping; 0 before the first.
-        clock_offset_ns: The gateway's clock minus ours, from that ping; None if unknown.
+        clock_offset_ns: The gateway's clock minus ours, from the best ping that is not refuted; None if unknown.
         offset_error_ns: How much larger the true offset can be.
         early_uptime: An uptime that waits for the first status of a new connection. If it came from another node, it
             would look like a restart.
@@ -115,7 +122,9 @@ class Memory(Struct, frozen=True, gc=False):
     previous_seq: int | None = None
     ended_boot: str | None = None
     recent_pushes: tuple[str, ...] = ()
-    ping_ns: int | None = None
+    names_leader: bool = False
+    is_unled: bool = False
+    pings_ns: tuple[int, ...] = ()
     rtt_ns: int = 0
     clock_offset_ns: int | None = None
     offset_error_ns: int = 0
@@ -141,7 +150,7 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
     if observation.kind is Kind.FRAME:
         return _read_frame(memory, report, observation, others)
     if observation.kind is Kind.REST:
-        return _read_response(memory, report, observation)
+        return _read_response(memory, report, observation, others)
     if observation.kind is Kind.SENT:
         return _read_sent(memory, report, observation)
     try:
@@ -150,14 +159,14 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
         return Reading(memory, report)
     if phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
-        memory = replace(memory, ping_ns=None, seq=None, previous_seq=previous_seq, early_uptime=None)
+        memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, early_uptime=None)
     return Reading(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
 
 
 def _read_sent(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
     request = decode_request(observation.text)
     if isinstance(request, Ping):
-        return Reading(replace(memory, ping_ns=observation.received_ns), report)
+        return Reading(replace(memory, pings_ns=(*memory.pings_ns[-_MAX_PINGS:], observation.received_ns)), report)
     if not isinstance(request, Subscribe | Unsubscribe):
         return Reading(memory, report)
     topics = request.topics if isinstance(request, Subscribe) else frozenset()
@@ -166,7 +175,9 @@ def _read_sent(memory: Memory, report: MemberReport, observation: Observation) -
     return Reading(memory, report, topics=topics)
 
 
-def _read_response(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
+def _read_response(
+    memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]
+) -> Reading[Memory]:
     body_type = BODY_TYPES.get(observation.source.partition("?")[0])
     if body_type is None:
         return Reading(memory, report)
@@ -181,7 +192,7 @@ def _read_response(memory: Memory, report: MemberReport, observation: Observatio
     body = decode_body(body_type, observation.text, decoder)
     is_old = _is_stale_response(memory, report, body, observation)
     if not is_old:
-        memory, report = _apply(memory, report, body, observation, "")
+        memory, report = _apply(_with_naming(memory, body, others), report, body, observation, "")
     return Reading(memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old)
 
 
@@ -203,12 +214,12 @@ def _read_frame(
     is_old = is_repeated or _is_stale(memory, report, message, observation)
     lost, missed = _lost_before(memory, message), _missed_statuses(memory, report, body, observation)
     rtt_ns = offset_ns = None
-    if type(body) is Pong and memory.ping_ns is not None:
-        memory, offset_ns = _apply_pong(memory, memory.ping_ns, observation.received_ns, message.timestamp)
+    if type(body) is Pong and memory.pings_ns:
+        memory, offset_ns = _apply_pong(memory, observation.received_ns, message.timestamp)
         rtt_ns = memory.rtt_ns
     memory = _remember_envelope(memory, message, observation)
     if not is_old:
-        memory, report = _apply(memory, report, body, observation, message.timestamp)
+        memory, report = _apply(_with_naming(memory, body, others), report, body, observation, message.timestamp)
     return Reading(
         memory,
         report,
@@ -233,6 +244,21 @@ def _capabilities(memory: Memory) -> Capabilities | None:
     if memory.boot is not None:
         return _NUMBERED
     return None if memory.status is None else _DOCUMENTED
+
+
+def _with_naming(memory: Memory, body: Body, others: Sequence[Memory]) -> Memory:
+    """Decide what it means if a status names no leader. The followers of some servers never do (wire.md §4).
+
+    Until one has been seen to, only an empty name means none, and only if no other node leads that term.
+    """
+    if not isinstance(body, Status):
+        return memory
+    names_leader = memory.names_leader or body.leader_id not in (None, body.node_id)
+    statuses = (other.status for other in others if other.status and other.is_live)
+    is_led = any(role_of(status.state) is Role.LEADER and status.term == body.term for status in statuses)
+    is_named = names_leader or any(other.names_leader for other in others)
+    is_unled = not isinstance(body.leader, StatusLeader) and (is_named or (body.leader == "" and not is_led))
+    return replace(memory, names_leader=names_leader, is_unled=is_unled)
 
 
 def _fingerprint(text: str) -> str:
@@ -335,17 +361,24 @@ def _uptime_ns(status: Status | None) -> int | None:
 # --- The gateway's clock ----------------------------------------------------------------------------------------------
 
 
-def _apply_pong(memory: Memory, ping_ns: int, now_ns: int, timestamp: str) -> tuple[Memory, int | None]:
-    """Measure the round trip. Also return the part of the clock offset that it cannot explain, if there is a time."""
-    rtt_ns, server_ns = max(0, now_ns - ping_ns), parse_timestamp(timestamp)
+def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, int | None]:
+    """Measure the round trip. Also return the part of the clock offset that it cannot explain, if there is a time.
+
+    On a slow link several pings are under way, and some can go unanswered. A pong belongs to the last one that was sent
+    before the pong was made, or else to the oldest.
+    """
+    server_ns, known_ns, error_ns = parse_timestamp(timestamp), memory.clock_offset_ns, memory.offset_error_ns
+    rounding_ns = 0 if "." in timestamp else NS
+    made_ns = now_ns if server_ns is None or known_ns is None else server_ns + rounding_ns - known_ns + error_ns
+    answered = max(1, bisect_right(memory.pings_ns, made_ns))
+    rtt_ns = max(0, now_ns - memory.pings_ns[answered - 1])
+    memory = replace(memory, pings_ns=memory.pings_ns[answered:], rtt_ns=rtt_ns)
     if server_ns is None:
-        return replace(memory, ping_ns=None, rtt_ns=rtt_ns, clock_offset_ns=None), None
+        return replace(memory, clock_offset_ns=None), None
     lowest_ns = server_ns - now_ns
-    highest_ns = lowest_ns + rtt_ns + (0 if "." in timestamp else NS)
-    offset_ns = lowest_ns + rtt_ns // 2
-    memory = replace(
-        memory, ping_ns=None, rtt_ns=rtt_ns, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns
-    )
+    highest_ns, offset_ns = lowest_ns + rtt_ns + rounding_ns, lowest_ns + rtt_ns // 2
+    if known_ns is None or rtt_ns < NS or not lowest_ns - error_ns <= known_ns <= highest_ns + error_ns:
+        memory = replace(memory, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns)
     return memory, min(max(lowest_ns, 0), highest_ns)
 
 
@@ -355,7 +388,7 @@ def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
         earliest_ns = now_ns - memory.rtt_ns
     else:
         earliest_ns = sent_ns - memory.clock_offset_ns - memory.offset_error_ns
-    return min(max(earliest_ns, now_ns - MAX_DELAY_NS), now_ns)
+    return min(max(earliest_ns, now_ns - MAX_DELAY_NS - memory.rtt_ns), now_ns)
 
 
 def _offset_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
@@ -405,7 +438,7 @@ def _apply_status(
         before = MemberReport()
     now_ns, sent_ns = observation.received_ns, parse_timestamp(timestamp)
     after_ns, offset_ns = _earliest_ns(memory, sent_ns, now_ns), _offset_ns(memory, sent_ns, now_ns)
-    report = apply_status(before, status, observation, after_ns, offset_ns)
+    report = apply_status(before, status, observation, (after_ns, offset_ns), is_unled=memory.is_unled)
     uptime_ns = _uptime_ns(status)
     if uptime_ns is not None:
         last, restart = memory.status, None

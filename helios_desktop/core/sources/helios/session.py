@@ -204,7 +204,9 @@ class HeliosSession:
         self._now_ns = options.now_ns
         self._relay_protocols = options.relay_protocols
         offered = (_PLAIN_PROTOCOL, *options.relay_protocols) if options.relay_protocols else ()
-        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=offered)
+        self._create_client = partial(
+            GatewayClient, endpoint, node=options.node, protocols=offered, on_bytes=self._on_bytes
+        )
         self._connection = Connection(
             rng=options.rng,
             topics=options.topics,
@@ -445,6 +447,10 @@ class HeliosSession:
         await socket.close()
         self._socket = None
         self._add_input(SocketClosed(epoch, reason, parse_resume_cursor(socket.last_text)))
+
+    def _on_bytes(self, size: int) -> None:
+        if self._connection.accept_bytes(size, self._now_ns()):
+            self._add_input(Wake())
 
     def _start_renewal(self) -> None:
         """Move to a socket with the new token, because a gateway may close a socket when its token expires.

@@ -18,6 +18,8 @@ MIN_SOCKET_AGE_S: Final = 0.5
 """Never close a socket before its first message or this age: the Go gateway can crash (wire.md §2, Closing)."""
 SUSPENDED_S: Final = 15.0
 """Without any activity for this long, although pings were due, this machine slept or the program was frozen."""
+SLOW_S: Final = 6.5
+"""Without a whole message for this long, a status is overdue. If bytes keep arriving, the link is slow."""
 BUFFERED_S: Final = 2.0
 """Frames received within this time after a suspension may have been buffered, and do not prove that the peer lives."""
 
@@ -25,6 +27,8 @@ _RECEIVE_TIMEOUT_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 _MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
 _SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
 _BUFFERED_NS: Final = int(BUFFERED_S * NS)
+_CONTROL_BYTES: Final = 256
+"""Fewer bytes can be the protocol's own pings, which do not show that the server still has anything to send."""
 
 
 POLL_INTERVALS_S: Final = {
@@ -64,6 +68,7 @@ class SocketLiveness:
         is_unwanted: The socket is to be closed as soon as that is safe.
         is_closing: The socket has been asked to close.
         ping_ns: When to send the next ping; 0, which is overdue, until the first one is sent.
+        is_slow: A message is arriving, but so slowly that a status is overdue.
         resumed_ns: When the last suspension of this machine ended, None once the connection has proved to be alive.
     """
 
@@ -73,13 +78,16 @@ class SocketLiveness:
     is_unwanted: bool = False
     is_closing: bool = False
     ping_ns: int = 0
+    is_slow: bool = False
     resumed_ns: int | None = None
     _last_frame_ns: int = 0
+    _last_data_ns: int = 0
+    _partial_bytes: int = 0
     _last_activity_ns: int = 0
 
     def on_open(self, now_ns: int) -> None:
         """Record that the socket opened at `now_ns` (epoch time), and start the receive timeout."""
-        self.opened_ns = self._last_frame_ns = self._last_activity_ns = now_ns
+        self.opened_ns = self._last_frame_ns = self._last_data_ns = self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: int) -> None:
         """Detect that this machine has slept: set `resumed_ns` if the last call was at least `SUSPENDED_S` ago.
@@ -90,10 +98,18 @@ class SocketLiveness:
             self.resumed_ns = now_ns
         self._last_activity_ns = now_ns
 
+    def on_bytes(self, size: int, now_ns: int) -> None:
+        """Record that `size` bytes arrived at `now_ns` (epoch time). Part of a message restarts the timeout too."""
+        if self._partial_bytes > _CONTROL_BYTES:
+            self._last_data_ns = now_ns
+            self.is_slow = now_ns - max(self._last_frame_ns, self.resumed_ns or 0) > SLOW_S * NS
+        self._partial_bytes += size
+
     def on_frame(self, now_ns: int) -> None:
         """Record that a frame arrived at `now_ns` (epoch time), and restart the receive timeout."""
         self.on_activity(now_ns)
-        self._last_frame_ns = now_ns
+        self._last_frame_ns = self._last_data_ns = now_ns
+        self._partial_bytes, self.is_slow = 0, False
         if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
             self.resumed_ns = None
 
@@ -102,7 +118,7 @@ class SocketLiveness:
 
         `now_ns` is the current epoch time.
         """
-        if now_ns - self._last_frame_ns < _RECEIVE_TIMEOUT_NS:
+        if now_ns - self._last_data_ns < _RECEIVE_TIMEOUT_NS:
             return None
         if self.resumed_ns is not None:
             return Cause.SLEPT
@@ -128,7 +144,7 @@ class SocketLiveness:
         """The epoch time of the next ping, timeout or close; None while the socket is opening or closing."""
         if self.is_unwanted or self.opened_ns is None:
             return self.close_ns
-        return min(self.ping_ns, self._last_frame_ns + _RECEIVE_TIMEOUT_NS)
+        return min(self.ping_ns, self._last_data_ns + _RECEIVE_TIMEOUT_NS)
 
 
 @dataclass(frozen=True, slots=True)

@@ -136,6 +136,10 @@ MESSAGES: Final = {
         "Start any stopped members. If all are running, check its log.",
         "it is probably waiting for a quorum, or for its disk",
     ),
+    Cause.SLOW_LINK: Texts(
+        "Messages arrive late: the link carries less than the {server} sends",
+        "Turn off subscriptions that you do not need, such as custom metrics.",
+    ),
     Cause.STATUS_BY_REST: Texts(
         "No status over WebSocket; polling over REST instead",
         "Short events between two polls may be missed. Check the {server}'s log.",

@@ -1,6 +1,6 @@
 """A member responds 125 ms late even to requests that need no disk, so it probably gets too little CPU time.
 
-Up to 500 ms that all members share do not count, and neither does a delay while the monitor itself is late.
+A delay that a slow or lossy link of the monitor can explain does not count, nor one while the monitor itself is late.
 """
 
 from collections.abc import Iterator

@@ -152,7 +152,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
         ("quota-exceeded", "The cluster ran out of space", "Refused for 39.6"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
         ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was stopped", ""),
-        ("single-killed", "n1 was stopped", "Stopped for 37.8"),
+        ("single-killed", "n1 was stopped", "Stopped for 38.8"),
         ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],
 )

@@ -172,7 +172,7 @@ def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
     assert gap.body.lost == 1
 
 
-@pytest.mark.parametrize("lost", [None, 0, -1, "17", True, 1.5, []])
+@pytest.mark.parametrize("lost", [None, 0, -1, "many", True, 1.5, []])
 def test_error_without_a_lost_count_is_no_gap(lost: Any) -> None:
     driver = FoldDriver("node1")
     send(driver, 5, 0)
@@ -292,5 +292,5 @@ def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
         *numbered_status(driver, "node3", 40, 20, state="Leader", term=2, leader="node3"),
         *driver.frame("node3", "pong", None, boot="a", seq=41, prev=40),
     )
-    assert types(events) == ["status", "gap", "state_change", "status", "pong"]
+    assert types(events) == ["status", "gap", "state_change", "status", "pong", "node_reachable"]
     assert [span.leader for span in driver.state.leaderships] == ["node1", "node3"]

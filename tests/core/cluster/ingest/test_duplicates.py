@@ -270,7 +270,8 @@ def test_restarts_and_crashes_are_inferred_from_the_uptime(
     driver = real()
     driver.real_status("node2", term=5, uptime_stats=before)
     driver.wait(5)
-    assert types(driver.real_status("node2", term=5, uptime_stats=after)) == wanted
+    events = driver.real_status("node2", term=5, uptime_stats=after)
+    assert types([event for event in events if event.node == "node2"]) == wanted
 
 
 def test_late_rest_response_is_not_a_restart() -> None:

@@ -122,7 +122,7 @@ def test_invalid_json_is_malformed_and_keeps_its_text(text: str) -> None:
     ("message_type", "data"),
     [
         ("status", {}),
-        ("status", {"node_id": 5, "state": "Leader", "term": 5}),
+        ("status", {"node_id": True, "state": "Leader", "term": 5}),
         ("status", []),
         ("state_change", {"old_state": "Follower"}),
         ("peer_change", {"peer_id": "node4"}),

@@ -40,6 +40,28 @@ def test_any_frame_restarts_the_receive_timeout() -> None:
         assert driver.give(Wake()) == [Send(1, PING_FRAME)]
 
 
+def test_large_message_on_a_slow_link_keeps_the_connection_and_is_announced() -> None:
+    driver = live(token="given")
+    causes = []
+    for _second in range(30):
+        driver.now_ns += NS
+        is_news = driver.connection.accept_bytes(8_000, driver.now_ns)
+        assert CloseSocket(1) not in driver.give(Wake())
+        causes += [driver.last.cause] * is_news
+    assert causes == [Cause.SLOW_LINK]
+    driver.connection.accept_frame(1, driver.now_ns)
+    driver.give(Wake())
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+
+
+def test_pings_of_the_protocol_do_not_keep_a_silent_connection() -> None:
+    driver = live(token="given")
+    for _second in range(int(RECEIVE_TIMEOUT_S)):
+        driver.now_ns += NS
+        assert not driver.connection.accept_bytes(6, driver.now_ns)
+    assert driver.give(Wake()) == [CloseSocket(1)]
+
+
 def test_socket_without_any_frame_times_out() -> None:
     driver = connecting(token="given")
     driver.give(SocketOpened(1))

@@ -136,7 +136,7 @@ def test_number_of_recorded_undecodable_parts_is_limited() -> None:
 
 
 def test_parts_with_a_wrong_type_are_recorded_and_null_is_not(leader: dict[str, Any]) -> None:
-    leader["node"]["term"] = "1"
+    leader["node"]["term"] = "one"
     leader["indices"]["commit_index"] = True
     leader["peers"][0]["latency"]["sample_count"] = 1.5
     leader["snapshot"] = leader["uptime"] = None
@@ -196,7 +196,12 @@ def test_numbers_can_be_integer_or_float(captures: Path) -> None:
         ("1e300", None),
         ("1e400", None),
         (str(10**400), None),
-        ('"5"', None),
+        ('"5"', 5),
+        ('"5.0"', 5),
+        ('"5.5"', None),
+        ('" 5"', None),
+        ('"nan"', None),
+        ('"99999999999999999999"', None),
         ("true", None),
         ("false", None),
         ("null", None),
@@ -224,7 +229,7 @@ def test_float_can_be_written_as_an_integer(number: str, value: float) -> None:
     [
         {},
         {"node_id": ""},
-        {"node_id": 5},
+        {"node_id": 5.5},
         {"node": {"id": ""}},
         {"node": {"id": None, "state": "Leader", "term": 1}},
         {"node": {"state": "Leader", "term": 1}},
@@ -263,7 +268,10 @@ def test_nested_node_has_priority_over_flat_fields() -> None:
         ({}, None),
         ({"id": None}, None),
         (None, None),
-        (5, None),
+        (5, "5"),
+        (0, None),
+        (-1, None),
+        (True, None),
         (["node1"], None),
     ],
     ids=str,
@@ -333,7 +341,7 @@ def test_peer_change_fields_can_have_other_names(data: dict[str, Any], event_typ
     assert (body.peer_id, body.event_type, body.peer_address) == ("p", event_type, address)
 
 
-@pytest.mark.parametrize("data", [{"peer_id": "p"}, {"event": "added"}, {"peer_id": 4, "event": "added"}], ids=str)
+@pytest.mark.parametrize("data", [{"peer_id": "p"}, {"event": "added"}, {"peer_id": [], "event": "added"}], ids=str)
 def test_peer_change_without_peer_or_type_is_malformed(data: object) -> None:
     assert isinstance(read("peer_change", data).body, Malformed)
 
@@ -464,10 +472,10 @@ def test_metrics_in_a_status_can_be_flat() -> None:
     ("data", "current_ns", "sessions"),
     [
         ({"current_uptime": "24h30m0s", "total_sessions": 5}, 88_200 * 10**9, 5),
-        ({"current_uptime": "24h30m0s", "total_sessions": "5"}, 88_200 * 10**9, None),
+        ({"current_uptime": "24h30m0s", "total_sessions": "5"}, 88_200 * 10**9, 5),
         ({"current_uptime_ms": 1500, "current_uptime_str": "9h", "total_sessions": 2.0}, 1_500_000_000, 2),
         ({"current_uptime_ms": 1500.0}, 1_500_000_000, None),
-        ({"current_uptime_str": "1d4h5s", "total_sessions": "2"}, 100_805 * 10**9, None),
+        ({"current_uptime_str": "1d4h5s", "total_sessions": "two"}, 100_805 * 10**9, None),
         ({"current_uptime_ms": "x", "current_uptime_str": "1m20s"}, 80 * 10**9, None),
     ],
     ids=str,

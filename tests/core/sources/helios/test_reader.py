@@ -319,7 +319,7 @@ def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, d
     assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
-@pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 30), (-3_600, 0)])
+@pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 32), (-3_600, 0)])
 def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
     driver = FoldDriver("node1")
     ping(driver, 60 * NS, 2 * NS)

@@ -141,7 +141,8 @@ def test_member_list_dates_from_its_first_status_on_a_connection() -> None:
         (2, status(), (None, True, False)),
         (3, status(peers=[]), (3, False, False)),
         (4, status(peers=["b"]), (4, False, False)),
-        (5, status(peers=["a", "b"]), (4, False, True)),
+        (5, status(peers=["a", "b"]), (4, False, False)),
+        (6, status(peers=["a", "a", "b"]), (4, False, True)),
     ):
         report = node.receive(second, sent).report
         assert (second_of(report.members), report.hides_members, report.lists_itself_twice) == expected

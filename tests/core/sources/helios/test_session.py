@@ -44,6 +44,24 @@ async def test_session_observes_all_frames_and_connection_changes() -> None:
     assert {seen.epoch for seen in watcher.seen if seen.kind is not Kind.CONNECTION} == {1}
 
 
+async def test_bytes_of_an_incomplete_message_show_that_the_link_is_slow() -> None:
+    async def trickle(ws: web.WebSocketResponse, request: web.Request) -> None:
+        await ws.send_str(STATUS)
+        await watcher.until_phase(Phase.LIVE)
+        assert request.transport is not None
+        request.transport.write(b"\x81\x7f" + (10**6).to_bytes(8))  # the header of a text frame of 1 MB
+        while watcher.changes[-1].cause is not Cause.SLOW_LINK:
+            request.transport.write(b" " * 1000)
+            await asyncio.sleep(0.01)
+            watcher.jump(session, 0.25)
+        async for _message in ws:
+            pass
+
+    async with served(SmallGateway(trickle)) as address, watched(address) as (watcher, session):
+        await watcher.until(lambda: any(change.cause is Cause.SLOW_LINK for change in watcher.changes))
+        assert {seen.epoch for seen in watcher.seen if seen.kind is not Kind.CONNECTION} == {1}
+
+
 async def test_observations_and_urls_contain_no_secret() -> None:
     gateway = SmallGateway()
     async with served(gateway) as address, watched(address, node="node 1") as (watcher, _session):

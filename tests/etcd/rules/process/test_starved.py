@@ -1,6 +1,12 @@
 """A process that responds late to everything."""
 
+import re
+
+import pytest
+from msgspec.structs import replace
+
 from tests.support.polled_cluster import PolledCluster
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
 
 
 def test_starved_leader_is_not_blamed_on_its_disk() -> None:
@@ -27,3 +33,13 @@ def test_busy_monitor_blames_no_member() -> None:
     cluster.change("abc", took_ms=180)
     cluster.run(12)
     assert cluster.findings == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_tunnel", [False, True])
+def test_lossy_link_of_the_monitor_blames_no_member(*, is_tunnel: bool) -> None:
+    run = read_run(RECORDINGS / f"monitor-behind-lossy-link{SUFFIX}")
+    # Through a tunnel or a proxy, a handshake does not show the link's round trip.
+    connect = r'"connect_ms":0.3' if is_tunnel else r"\g<0>"
+    seen = (replace(read, text=re.sub(r'"connect_ms":[\d.]+', connect, read.text)) for read in run.product)
+    assert not [row.text for row in replay(seen, run.truth.zero_ns) if row.findings]

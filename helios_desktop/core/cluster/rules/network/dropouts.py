@@ -13,7 +13,7 @@ _MAX_SPANS: Final = 40  # two changes per second
 
 
 def dropouts_ns(facts: Facts, node: str) -> list[int]:
-    """Return the times at which a follower became a candidate, only to become a follower again; oldest first.
+    """Return the times at which a follower became a candidate, only to follow the leader again; oldest first.
 
     Times count from the Unix epoch. Only the last `DROPOUTS_NS` under the current leader count. The result is empty if
     no leader is known.
@@ -29,4 +29,5 @@ def dropouts_ns(facts: Facts, node: str) -> list[int]:
         for (before, span), (_same, after) in pairwise(pairwise(spans))
         if (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
         and span.since_ns > since_ns
+        and after.term in (None, facts.leadership.term)
     ]

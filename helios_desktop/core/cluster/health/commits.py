@@ -1,0 +1,67 @@
+"""How often does the cluster commit, and is the next commit overdue? A plain server shows nothing else about writes."""
+
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.state import Rise
+from helios_desktop.core.model.timestamps import NS
+
+BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
+MAX_GAP_NS: Final = 30 * NS
+"""A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
+_PAUSE_NS: Final = 9 * NS // 2
+"""No busy cluster pauses for this long. Our choice: one period of a gateway, whose status can come a little early."""
+
+
+def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
+    """Return whether writes came so often until the last of `rises` that a status without one shows a pause."""
+    steps, gap_ns = _steps(evidence, rises)[-3:], evidence.paced(BUSY_GAP_NS)
+    late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
+    if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
+        return False
+    return sum(took_ns - gap_ns * writes for took_ns, writes in steps) <= 0
+
+
+def usual_pause_ns(evidence: Evidence) -> int:
+    """Return the longest of the last pauses between writes, without idle times; 0 if there are too few."""
+    gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.rises)]
+    return max((gap_ns for gap_ns in gaps_ns if gap_ns <= MAX_GAP_NS and len(gaps_ns) > 2), default=0)
+
+
+def _steps(evidence: Evidence, rises: Sequence[Rise]) -> list[tuple[int, int]]:
+    """Return the time and the writes from each rise to the next. An outage says nothing about the clients."""
+    ends_ns = [outage.ended_ns for outage in evidence.state.outages[-len(rises) :] if outage.ended_ns]
+    return [
+        (after.at_ns - before.at_ns, after.progress - before.progress)
+        for before, after in pairwise(rises)
+        if not any(before.at_ns < end_ns <= after.at_ns for end_ns in ends_ns)
+    ]
+
+
+def is_commit_overdue(evidence: Evidence) -> bool:
+    """Return whether a status shows that nothing was committed for longer than is usual in this cluster.
+
+    Only the members that are furthest ahead count, because the index of one that is cut off stands still anyway.
+    """
+    highest = evidence.state.writes.highest
+    statuses = [status for observer in evidence.valid.values() for status in observer.report.statuses[-1:]]
+    if highest is None or not statuses:
+        return False
+    latest = max(statuses, key=lambda status: (status.progress or 0, status.at_ns))
+    usual_ns, period_ns = usual_pause_ns(evidence), evidence.capabilities.status_period_ns
+    is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.rises)
+    return latest.at_ns - highest.at_ns > (
+        evidence.paced(_PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
+    )
+
+
+def have_commits_ended(evidence: Evidence) -> bool:
+    """Return whether the cluster was busy, and its next commit is overdue. Its clients can also have paused."""
+    return is_busy(evidence, evidence.state.writes.rises) and is_commit_overdue(evidence)
+
+
+def has_committed_since(evidence: Evidence, since_ns: int) -> bool:
+    """Return whether something was certainly committed after `since_ns`, in nanoseconds since the epoch."""
+    return any(rise.after_ns > since_ns for rise in evidence.state.writes.rises[-1:])

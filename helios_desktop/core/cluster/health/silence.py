@@ -1,0 +1,63 @@
+"""Which members do not respond to the monitor? That only counts if no server reports on its peers.
+
+It is then the only sign of a dead member. The words must leave open whether the node or only its gateway is down.
+"""
+
+from typing import Final
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.lateness import awake_since_ns
+from helios_desktop.core.cluster.state import NO_ANSWER, ClusterState, ObserverState
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+
+_MARGIN_NS: Final = 5 * NS // 2
+"""The monitor connects again within 2 s, and then knows whether only its token had expired."""
+
+
+def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
+    """Return the server of each watched member that does not respond while others report, by node id.
+
+    A server names its member only when it responds. So the members that have never reported count only if there are at
+    least as many silent servers without a name, of which each gets the one that was lost last.
+    """
+    if evidence.has_peer_reports or not evidence.valid:
+        return {}
+    found = {node: observer for node, observer in evidence.observers.items() if _is_silent(observer, evidence)}
+    nameless = [other for other in evidence.state.observers.values() if not other.node and _is_silent(other, evidence)]
+    unseen = evidence.state.members.keys() - evidence.observers.keys()
+    if nameless and len(nameless) >= len(unseen):
+        found |= dict.fromkeys(unseen, max(nameless, key=lambda observer: observer.gone_ns))
+    return found
+
+
+def due_for_retry(state: ClusterState) -> list[str]:
+    """Return the names of the gateways that did not answer about a status period ago, while others report.
+
+    Unless a leader reports on them, nothing but another attempt would reveal their return.
+    """
+    if all(observer.freshness.is_stale for observer in state.observers.values()):
+        return []
+    return [
+        name
+        for name, observer in state.observers.items()
+        if observer.connection.phase is Phase.BACKOFF and observer.connection.failure in NO_ANSWER
+        if state.now_ns - (observer.connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
+        if not observer.capabilities.is_own_process
+    ]
+
+
+def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
+    state, last_ns = evidence.state, observer.freshness.last_status_ns
+    if observer.is_excused or not observer.gone_ns or evidence.now_ns - (last_ns or 0) <= observer.valid_ns:
+        return False
+    if last_ns is None and observer.capabilities.lists_servers:
+        return False  # the monitor has found this address by itself, and may never be able to reach it
+    period_ns = observer.capabilities.status_period_ns
+    seen_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
+    if observer.connection.failure is Cause.REFUSED:
+        # By then, each of the others has reported again, which shows what the loss means for writes.
+        return evidence.now_ns > max(observer.gone_ns, seen_ns + _MARGIN_NS) + period_ns
+    # If the monitor has lost its own network, or has slept, the others are just as silent.
+    others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid.values())
+    return others_ns > max(observer.gone_ns, max(seen_ns, awake_since_ns(state)) + period_ns) + _MARGIN_NS

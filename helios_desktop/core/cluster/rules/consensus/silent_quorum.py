@@ -1,0 +1,63 @@
+"""So many members do not respond that the others are no quorum, and nothing has been committed since.
+
+Only their gateways may be down. So this is critical, but writes are only probably stopped, and a commit ends it.
+If the cluster was idle before, the alert is critical only after 15 s.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.health.commits import is_busy
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.timestamps import NS
+
+_IDLE_NS: Final = 12 * NS
+"""An alert waits for three more ticks."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if not facts.writes.is_probably_stopped:
+        return
+    evidence, since_ns = facts.evidence, facts.outage_since_ns or facts.now_ns
+    silent = sorted_names(node for node in evidence.voters if facts.members[node].silence)
+    others = sorted_names(evidence.valid)
+    lost = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
+    count, what = len(silent), "do not respond" if silent[1:] else "does not respond"
+    if count < lost and not evidence.lacks_quorum_without(count):
+        count, what = lost, "take no part"
+    is_due = is_busy(evidence, facts.state.writes.rises) or facts.now_ns - since_ns >= _IDLE_NS
+    yield Finding(
+        nodes=tuple(silent),
+        text=f"Writes are probably stopped: {members_text(others)} {'have' if others[1:] else 'has'} committed nothing "
+        f"since, and a quorum needs {evidence.quorum} nodes.",
+        level=Health.CRITICAL,
+        severity=Severity.CRITICAL if is_due else Severity.WARNING,
+        since_ns=since_ns,
+        detail=f"{count} of {len(evidence.voters)} nodes {what}",
+    )
+
+
+RULE = Rule(
+    name="silent_quorum",
+    condition=_find,
+    reads="the monitor's own connections, and the commit index of the members that respond",
+    scope=Scope.EFFECT,
+    rank=89,
+    label="No quorum",
+    active="{detail}",
+    resolved="too few nodes responded for a quorum",
+    why="a cluster commits nothing while a majority of its members is down",
+    begins="",
+    ends="",
+    advice=(
+        Step("Check whether the nodes that do not respond are running.", "Only their gateways may be down."),
+        Step("If they are down, bring them back.", "A leader needs the votes of a majority."),
+        Step("Do not force a new cluster while the others may be running.", "That would be a split brain."),
+    ),
+    review=(Step("Check in the logs of the members whether they were running.", command=ON_HOST + "{log}"),),
+    graphs=("commit_rate",),
+)

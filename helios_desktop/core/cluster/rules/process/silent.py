@@ -1,0 +1,47 @@
+"""The server of a member does not respond to the monitor while others do, and no server reports on its peers."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_back
+from helios_desktop.core.model.health import Finding
+
+_REFUSED: Final = "Connection refused: the node or its gateway is down"
+_UNANSWERED: Final = "The node or its gateway is down, or cut off"
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        if member.silence is not None:
+            detail = _REFUSED if member.silence.is_refused else _UNANSWERED
+            yield replace(loss(member, f"{member.id} does not respond. {detail}."), detail=detail)
+
+
+def _responds(facts: Facts, node: str) -> bool:
+    """A server that refuses our login, for example, is no longer silent."""
+    return is_back(facts, node) or (node in facts.evidence.observers and facts.evidence.observers[node].is_excused)
+
+
+RULE = Rule(
+    name="silent",
+    condition=_find,
+    reads="the monitor's own connections",
+    rank=43,
+    label="Not responding",
+    active="{nodes} {does} not respond",
+    resolved="{nodes} did not respond{duration}",
+    why="either the node{pl} of {who} or only {its} gateway{pl} stopped responding. No server reports on its peers, "
+    "so no report shows which",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
+    advice=(
+        Step("Check that {nodes} and the gateway are running.", command="ping -c 3 {host}"),
+        Step("If they are, check the network and any proxy between this machine and {host}."),
+    ),
+    review=(Step("Check whether the node or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),),
+    can_see=_responds,
+)

@@ -1,0 +1,34 @@
+"""A member reports a state that Raft does not have, such as `Shutdown`, and does not follow the leader."""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
+from helios_desktop.core.model.health import Finding, Reachability
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts, Reachability.PARTITIONED):
+        if member.other_role and member.reason is not None:
+            yield replace(loss(member, member.reason.text), detail=f"state “{member.other_role}”")
+
+
+RULE = Rule(
+    name="unknown_state",
+    condition=_find,
+    reads="the state, the term, the leader and the commit index that each member reports",
+    rank=29,
+    label="Not taking part",
+    active="{nodes} take{s} no part ({detail})",
+    resolved="{nodes} took no part{duration} ({detail})",
+    is_detail_of_one=True,
+    why="{who} reported a state that Helios Desktop does not know, and did not follow the leader",
+    begins="{nodes} stopped taking part",
+    ends="{nodes} took part again",
+    advice=(Step("Look in the log of {node} for why its state changed, around {at}.", command=ON_HOST + "{log}"),),
+    review=None,
+    explains=SILENCE | {"partitioned"},
+)

@@ -1,0 +1,314 @@
+"""Servers that send only the guide's messages, and so say nothing about their peers."""
+
+import json
+from collections.abc import Callable, Collection
+from typing import Any
+
+import pytest
+
+from helios_desktop.core.model.health import ClusterHealth, Health, Reachability, Writes
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Diagnosis,
+    Kind,
+    Phase,
+    connection_observation,
+)
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from tests.support.fold_driver import THREE, FoldDriver
+from tests.tools.lab.replay import replay_with_history
+from tests.tools.truth.spellings import SPELLINGS
+
+FIVE = (*THREE, "node4", "node5")
+
+
+class Plain(FoldDriver):
+    """A cluster with one gateway per node, whose leader node1 has committed for 30 s, unless it is idle."""
+
+    def __init__(
+        self,
+        nodes: tuple[str, ...] = THREE,
+        spell: Callable[[dict[str, Any]], None] = lambda _data: None,
+        *,
+        writes: int = 50,
+    ) -> None:
+        super().__init__(*map(_address, nodes))
+        self.nodes, self.spell, self.writes, self.commit = nodes, spell, writes, 100
+        self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
+        self.silent: set[str] = set()
+        self.run(30)
+
+    def run(self, seconds: int) -> list[ClusterHealth]:
+        """Return the health of each second. `own` replaces parts of a node's status."""
+        seen = []
+        for _second in range(seconds):
+            if self.now_ns // NS % 5 == 0:
+                self.commit += self.writes
+                for node in (node for node in self.nodes if node not in self.silent):
+                    self._report(node)
+            self.wait(1)
+            seen.append(self.state.health)
+        return seen
+
+    def _report(self, node: str) -> None:
+        peers = [other for other in self.nodes if other != node]
+        data: dict[str, Any] = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 1}
+        data |= {"leader": "node1"}
+        data |= {"commit_index": self.commit, "last_applied": self.commit, "peers": peers} | self.own[node]
+        self.spell(data)
+        self.frame(_address(node), "status", data, timestamp=format_timestamp(self.now_ns))
+
+    def fail(self, nodes: Collection[str], cause: Cause = Cause.REFUSED, diagnosis: Diagnosis = Diagnosis.NONE) -> None:
+        """Close the connections, and let the next attempts fail."""
+        for node in nodes:
+            self.silent.add(node)
+            self.phase(_address(node), Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+            change = ConnectionChange(Phase.BACKOFF, cause, attempt=2, diagnosis=diagnosis)
+            self.see(connection_observation(_address(node), 1, self.now_ns, change))
+
+    def alerts(self) -> list[tuple[int, str]]:
+        """Return the second of the run and the level of each notification."""
+        _rows, history = replay_with_history(self.observations, self.observations[0].received_ns)
+        return [(round(news.at), news.level) for news in history.sent() if news.is_about_cluster]
+
+
+def _address(node: str) -> str:
+    return f"{node}:8080"
+
+
+@pytest.mark.parametrize("node", ["node1", "node2"])
+@pytest.mark.parametrize(
+    ("cause", "diagnosis"),
+    [(Cause.REFUSED, Diagnosis.NONE), (Cause.TIMEOUT, Diagnosis.NONE), (Cause.SERVER_ERROR, Diagnosis.BAD_GATEWAY)],
+)
+def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, cause: Cause, diagnosis: Diagnosis) -> None:
+    cluster = Plain()
+    cluster.fail([node], cause, diagnosis)
+    seen = cluster.run(40)
+    assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in seen)
+    assert {(health.headline, health.writes, health.leader, health.tolerance) for health in seen[12:]} == {
+        (f"{node} does not respond", Writes.WORKING, "node1", None)
+    }
+    assert [level for _at, level in cluster.alerts()] == ["warning"]
+
+
+def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -> None:
+    cluster = Plain()
+    cluster.fail(THREE[1:])
+    seen = cluster.run(40)
+    assert not any(health.level is Health.CRITICAL for health in seen)
+    assert (seen[-1].headline, seen[-1].writes) == ("node2 and node3 do not respond", Writes.WORKING)
+    cluster.writes = 0
+    assert cluster.run(10)[-1].level is Health.CRITICAL
+
+
+@pytest.mark.parametrize(
+    "cause", [Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.NOT_ADMIN, Cause.TLS, Cause.UNKNOWN_HOST, Cause.SLEPT]
+)
+def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -> None:
+    cluster = Plain()
+    cluster.fail(THREE[:2], cause)
+    assert {health.level for health in cluster.run(40)} == {Health.UNKNOWN}
+    assert not cluster.state.open_incidents
+
+
+def test_member_that_refuses_the_login_responds_again() -> None:
+    cluster = Plain()
+    cluster.fail(["node2"])
+    cluster.run(15)
+    cluster.fail(["node2"], Cause.BAD_CREDENTIALS)
+    assert cluster.run(40)[-1].members["node2"].reachability is Reachability.UNKNOWN
+    assert not cluster.state.open_incidents
+
+
+@pytest.mark.parametrize("is_asleep", [False, True])
+def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) -> None:
+    cluster = Plain()
+    cluster.silent = {"node2", "node3"}
+    cluster.run(1)  # only node1 gets through once more
+    cluster.silent.add("node1")
+    if is_asleep:
+        cluster.now_ns += 59 * NS
+    else:
+        cluster.run(59)
+    cluster.silent.remove("node3")
+    cluster.run(5)
+    cluster.silent.clear()
+    assert cluster.run(10)[-1].level is Health.HEALTHY
+    assert "node_unreachable" not in {event.type for event in cluster.events}
+
+
+def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
+    cluster = Plain()
+    cluster.writes = 0
+    cluster.fail(["node1", "node3"])
+    for health in cluster.run(30)[8:]:
+        assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.UNKNOWN, None)
+        assert health.text == (
+            "2 of 3 nodes do not respond. "
+            "Writes are probably stopped: node2 has committed nothing since, and a quorum needs 2 nodes."
+        )
+    assert cluster.alerts() == [(39, "critical")]
+    cluster.writes = 50
+    assert cluster.run(10)[-1].level is Health.DEGRADED
+
+
+def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
+    cluster = Plain(writes=0)
+    cluster.fail(THREE[1:])
+    assert cluster.run(30)[7].level is Health.CRITICAL
+    assert cluster.alerts() == [(39, "warning"), (45, "critical")]
+
+
+def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> None:
+    driver = FoldDriver("node1:8080")
+    for name in ("node2:8080", "node3:8080"):
+        driver.phase(name, Phase.BACKOFF, Cause.REFUSED, 1)
+    for _status in range(4):
+        driver.status("node1:8080", node="node1", leader="node3")
+        driver.wait(5)
+    assert (driver.state.health.headline, driver.state.health.leader) == ("2 of 3 nodes do not respond", None)
+
+
+def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> None:
+    driver = FoldDriver(*THREE)
+    driver.beat_with_contacts()
+    for _status in range(4):
+        driver.wait(5)
+        driver.beat(but=("node2",))
+    assert driver.state.health.members["node2"].reachability is Reachability.UNKNOWN
+
+
+def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_commit() -> None:
+    cluster = Plain()
+    cluster.writes = 0
+    assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
+
+
+def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None:
+    driver = FoldDriver("node2")
+    for commit in (100, 150, 200, 250, 300, 300):
+        assert driver.state.health.leader == ("node1" if commit > 100 else None)
+        driver.status("node2", commit=commit)
+        driver.wait(5)
+    assert driver.state.health.leader is None
+    assert "node2 names node1 as leader, but no commit confirms that." in driver.state.health.detail
+
+
+@pytest.mark.parametrize(
+    ("own", "headline"),
+    [
+        ({"leader": ""}, "node2 is partitioned"),
+        ({"leader": None}, "node2 is partitioned"),
+        ({"commit_index": 400}, "node2 is probably partitioned"),
+        ({"state": "Shutdown", "leader": ""}, "node2 takes no part (state “Shutdown”)"),
+    ],
+)
+def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str, Any], headline: str) -> None:
+    cluster = Plain()
+    cluster.own["node2"] = own
+    assert {health.headline for health in cluster.run(90)[12:]} == {headline}
+    cluster.own["node2"] = {}
+    assert cluster.run(5)[-1].level is Health.HEALTHY
+
+
+def test_follower_that_learns_each_commit_with_the_next_entry_takes_part() -> None:
+    cluster = Plain(writes=0)
+    cluster.own["node2"] = {"commit_index": cluster.commit}
+    cluster.commit += 1
+    assert {health.level for health in cluster.run(30)} == {Health.HEALTHY}
+
+
+def test_latency_is_that_of_the_leader_and_not_of_a_deposed_one() -> None:
+    cluster = Plain()
+    cluster.own = {node: {"term": 2, "leader": "node3"} for node in THREE[1:]} | {"node1": {"commit_index": 400}}
+    cluster.own["node3"]["state"] = "Leader"
+    assert cluster.run(15)[-1].headline == "node1 is partitioned"
+    for count in range(1, 4):
+        for node, ms in (("node3", 3.0), ("node1", 90.0)):
+            stats = {"count": count, "avg_value_ms": ms, "min_value_ms": ms, "max_value_ms": ms}
+            cluster.frame(_address(node), "latency", {"aggregated": {"append_entries": stats}})
+        cluster.run(1)
+    (drawn,) = (series for key, series in cluster.series.items() if (key.kind, key.stat) == ("rpc_range", "avg"))
+    assert set(drawn.values) == {3.0}
+
+
+def _numeric_ids(data: dict[str, Any]) -> None:
+    data |= json.loads(json.dumps(data).replace('"node1"', "1").replace('"node2"', "2").replace('"node3"', "3"))
+
+
+def _followers_name_nobody(name: str | None) -> Callable[[dict[str, Any]], None]:
+    return lambda data: data.update({} if data["state"] == "Leader" else {"leader": name})
+
+
+@pytest.mark.parametrize("writes", [0, 50])
+@pytest.mark.parametrize(
+    "spell", [*SPELLINGS.values(), _numeric_ids, _followers_name_nobody(None), _followers_name_nobody("")]
+)
+def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any]], None], writes: int) -> None:
+    cluster = Plain(spell=spell, writes=writes)
+    assert {(health.level, health.tolerance) for health in cluster.run(20)} == {(Health.HEALTHY, 1)}
+    assert not cluster.state.not_understood_text
+    assert not cluster.alerts()
+
+
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
+    cluster = Plain(spell=SPELLINGS[spelling])
+    cluster.writes = 0
+    cluster.fail(["node1"])
+    cluster.own = {"node2": {"state": "Candidate", "term": 2, "leader": ""}, "node3": {"term": 2, "leader": ""}}
+    assert {health.writes for health in cluster.run(25)[8:]} == {Writes.STOPPED}
+
+
+def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
+    cluster = Plain(FIVE)
+    cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
+    health = cluster.run(15)[-1]
+    member = health.members["node4"]
+    assert (health.level, health.tolerance) == (Health.HEALTHY, None)
+    assert (member.role, cluster.state.role_word(member)) == (Role.UNKNOWN, "Nonvoter")
+    cluster.writes = 0
+    cluster.fail(THREE[1:])
+    assert cluster.run(15)[-1].level is Health.CRITICAL
+
+
+def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
+    cluster = Plain()
+    cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
+    cluster.run(5)
+    for node, uptime in (("node2", "3h"), ("node3", "2h")):
+        cluster.frame(_address(node), "uptime", {"current_uptime": uptime})
+    assert cluster.run(2)[-1].headline == "Two members claim the id node2"
+
+
+def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:
+    cluster, name, pings_ns = Plain(), _address("node2"), []
+    cluster.silent.add("node2")
+    for delay_s in (0, 5, 10, 15, 20):
+        pings_ns.append(cluster.now_ns)
+        cluster.text(name, PING_FRAME, Kind.SENT)
+        if delay_s in (0, 15, 20):
+            sent = format_timestamp(pings_ns.pop(0))
+            cluster.frame(name, "pong", None, timestamp=sent)
+        else:
+            cluster.frame(name, "custom_metrics", {})
+        cluster.run(5)
+    observer = cluster.observer(name)
+    assert (observer.is_late, observer.traffic.rtt_ns, observer.traffic.clock_offset_ns) == (True, 10 * NS, 0)
+    assert [event.node for event in cluster.events if event.type == "connection_slow"] == ["node2"]
+    assert "its messages arrive late" in cluster.run(20)[-1].detail
+    assert not cluster.state.open_incidents
+
+
+def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
+    cluster, name = Plain(), _address("node2")
+    for is_answered in (True, False, False, True, True):
+        cluster.text(name, PING_FRAME, Kind.SENT)
+        if is_answered:
+            cluster.frame(name, "pong", None, timestamp=format_timestamp(cluster.now_ns))
+            assert cluster.observer(name).traffic.rtt_ns == 0
+        cluster.run(5)
