@@ -24,6 +24,12 @@ def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
     return sum(took_ns - gap_ns * writes for took_ns, writes in steps) <= 0
 
 
+def was_busy_at(evidence: Evidence, at_ns: int) -> bool:
+    """Return whether the cluster was busy until about this time or later, in nanoseconds since the epoch."""
+    rises = evidence.state.writes.rises
+    return is_busy(evidence, rises) and at_ns - rises[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
+
+
 def usual_pause_ns(evidence: Evidence) -> int:
     """Return the longest of the last pauses between writes, without idle times; 0 if there are too few."""
     gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.rises)]

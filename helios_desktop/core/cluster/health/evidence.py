@@ -291,6 +291,11 @@ class Evidence:
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
 
+    @property
+    def with_other_role(self) -> set[str]:
+        """The voters whose last state is no role that we know. They may have no vote."""
+        return {node for node in self.voters & self.observers.keys() if self.observers[node].report.other_role}
+
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether too few voters remain to elect or commit if `voters` of them are unavailable.
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, is_busy
+from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, is_busy, was_busy_at
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_reported_stopped, is_steady_follower
@@ -30,6 +30,7 @@ _SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which 
 _MAX_UNSEEN_NS: Final = 60 * NS
 """If the writes before and after an election are further apart, they do not measure it. Our choice."""
 _STARTUP_NS: Final = 15 * NS  # our choice: a new process opens its data and takes part in an election within this time
+_RECONNECT_NS: Final = _STARTUP_NS + 30 * NS  # and the monitor waits at most this much between attempts
 
 
 def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
@@ -222,7 +223,7 @@ def _proved_by(down: Outage, seen: Outage, evidence: Evidence) -> Outage:
 def _downtimes(evidence: Evidence) -> dict[str, Outage]:
     """Return the last time without each voter that was restarted: from its last report until its new process began.
 
-    If all servers fell silent together, the monitor may have been cut off. Then the start must have ended the silence.
+    The start must have ended the silence. Otherwise that had another cause, such as the monitor's own network or login.
     """
     found: dict[str, Outage] = {}
     state, margin_ns = evidence.state, evidence.capabilities.status_period_ns + JITTER_NS
@@ -231,12 +232,15 @@ def _downtimes(evidence: Evidence) -> dict[str, Outage]:
         if started is None or started.value > change.at_ns:
             continue
         until_ns = started.value - NS  # an uptime has whole seconds
+        opened_ns = evidence.observers[change.node].connection.opened_ns or 0
         blind = (span for span in state.blind_spans[-20:] if 0 <= span.since_ns - change.after_ns <= margin_ns)
         if has_slept(state, change.after_ns):
             # It is only known to have been down while an outage was seen.
             if state.outages and (seen := state.outages[-1]).lasted_ns > change.after_ns:
                 found[change.node] = Outage(seen.began_ns, min(seen.lasted_ns, until_ns))
-        elif all(span.until_ns and span.until_ns - started.value <= _STARTUP_NS for span in blind):
+        elif opened_ns - started.value <= _RECONNECT_NS and all(
+            span.until_ns and span.until_ns - started.value <= _STARTUP_NS for span in blind
+        ):
             found[change.node] = Outage((change.after_ns - margin_ns, change.after_ns + margin_ns), until_ns)
     return found
 
@@ -248,8 +252,10 @@ def _overlap(evidence: Evidence, downtimes: Sequence[Outage]) -> Outage | None:
         deciding = (began for count, began in enumerate(during, 1) if evidence.lacks_quorum_without(count))
         if (began_ns := next(deciding, None)) is not None:
             # A member outlives its last report if only its gateway was down at first.
-            wrote = any(began_ns[1] < rise.after_ns and rise.at_ns < until_ns for rise in evidence.state.writes.rises)
-            return None if wrote else Outage(began_ns, until_ns)
+            rises = evidence.state.writes.rises
+            wrote = any(began_ns[1] < rise.after_ns and rise.at_ns < until_ns for rise in rises)
+            is_forgotten = len(rises) == KEPT_RISES and rises[0].at_ns >= until_ns
+            return None if wrote or is_forgotten else Outage(began_ns, until_ns)
     return None
 
 
@@ -317,7 +323,7 @@ def _begin_silence(evidence: Evidence, silent_ns: int) -> Outage:
     """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
     history = evidence.state.writes
     earliest_ns, latest_ns = silent_ns - evidence.capabilities.status_period_ns, silent_ns
-    if is_busy(evidence, history.rises):
+    if was_busy_at(evidence, silent_ns):
         earliest_ns, latest_ns = history.rises[-1].after_ns, history.rises[-1].at_ns
     return Outage((earliest_ns, latest_ns), latest_ns, is_begin_seen=history.since_ns < silent_ns)
 

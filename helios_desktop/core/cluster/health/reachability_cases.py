@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.commits import is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence, PeerContact
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
@@ -381,6 +382,10 @@ def _follower(member: _Member) -> MemberHealth | None:
     else:
         # A follower that still gets heartbeats may be unable to send. Only the leader knows, if it reports that.
         is_following = leader is not None and _reports_no_contacts(leader, evidence) and _follows(member)
+        # If members with an unknown role are needed for a quorum, only commits show that they take part.
+        others = evidence.with_other_role
+        if member.node in others and evidence.lacks_quorum_without(len(others)) and is_commit_overdue(evidence):
+            is_following = False
     if is_following or leadership.exists is False or leadership.gets_no_responses:
         return member.has(Reachability.REACHABLE, "reports that it is running", member.own)
     text = "is running. It is unknown whether the leader gets its responses"

@@ -188,6 +188,12 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
     return min(before, last) > in_flight and last >= before - 1  # one fewer can be chance
 
 
+def stuck_since_ns(evidence: Evidence, node: str) -> int:
+    """Return since when the statuses that are kept show the same commit index; 1 if the member has sent none."""
+    statuses = statuses_of(evidence, node)
+    return _standing(statuses, "commit_index")[-1].at_ns if statuses else 1
+
+
 def why_blocked(evidence: Evidence, node: str) -> str:
     """Return why the member can apply no write, as a phrase; "" if nothing shows that.
 

@@ -4,7 +4,7 @@ Having a leader does not prove that they work, and neither does a rising commit 
 entries that are refused. The evidence is `MemberStatus.progress`, and the `signs` of each member.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -176,14 +176,18 @@ class _Facts:
     def silent_quorum_ns(self) -> int:
         """Since when silent members leave no quorum, together with those that cannot write; 0 if they do not."""
         evidence = self.evidence
-        # A member with an unknown role may have no vote, and does not make up for one that has.
-        voters = [self.members[node] for node in evidence.voters]
-        voters = [member for member in voters if member.is_lost or not member.other_role]
+        # Members with an unknown role may have a vote or not. Either way of counting can lack a quorum.
+        known = evidence.voters - evidence.with_other_role
+        return max(map(self._silent_quorum_ns, (evidence.voters, known)))
+
+    def _silent_quorum_ns(self, voters: Collection[str]) -> int:
         blocked = self.blocked if self.leadership.exists is not False else {}  # otherwise it can be just an election
-        left = sum(not (member.is_lost or member.id in blocked) for member in voters)
-        gone_ns = sorted(member.silence.gone_ns for member in voters if member.silence)
-        lacking = quorum_of(len(voters)) - left
-        return gone_ns[-min(lacking, len(gone_ns))] if gone_ns and lacking > 0 else 0
+        members = [self.members[node] for node in voters]
+        silent_ns = [member.silence.gone_ns for member in members if member.silence]
+        others = [member.id for member in members if not member.silence and (member.is_lost or member.id in blocked)]
+        out_ns = sorted([*silent_ns, *(signs.stuck_since_ns(self.evidence, node) for node in others)])
+        spare = len(voters) - quorum_of(len(voters))
+        return out_ns[spare] if silent_ns and len(out_ns) > spare else 0
 
     @property
     def quorum_is_silent(self) -> bool:

@@ -48,12 +48,17 @@ class Plain(FoldDriver):
             if self.now_ns // NS % 5 == 0:
                 self.commit += self.writes
                 for node in (node for node in self.nodes if node not in self.silent):
-                    self._report(node)
+                    self.report(node)
             self.wait(1)
             seen.append(self.state.health)
         return seen
 
-    def _report(self, node: str) -> None:
+    def report_uptime(self, node: str, seconds: int) -> None:
+        """Send an `uptime` message."""
+        self.frame(_address(node), "uptime", {"current_uptime": f"{seconds}s"}, timestamp=format_timestamp(self.now_ns))
+
+    def report(self, node: str) -> None:
+        """Send a `status` message."""
         peers = [other for other in self.nodes if other != node]
         data: dict[str, Any] = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 1}
         data |= {"leader": "node1"}
@@ -161,6 +166,61 @@ def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
     cluster.fail(THREE[1:])
     assert cluster.run(30)[7].level is Health.CRITICAL
     assert cluster.alerts() == [(39, "warning"), (45, "critical")]
+
+
+def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
+    cluster = Plain(writes=2)
+    cluster.fail(["node3"])
+    cluster.run(60)
+    cluster.writes, cluster.own["node2"] = 0, {"leader": ""}
+    assert {health.level for health in cluster.run(90)[20:]} == {Health.CRITICAL}
+
+
+def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
+    cluster = Plain()
+    cluster.writes = 0
+    cluster.run(100)
+    failed_ns = cluster.now_ns
+    cluster.fail(THREE[1:])
+    cluster.run(20)
+    assert failed_ns - cluster.state.outages[0].began_ns[0] <= 10 * NS
+
+
+@pytest.mark.parametrize(
+    ("writes", "cause", "uptimes_s"), [(0, Cause.LOGIN_EXPIRED, (120, 90)), (50, Cause.REFUSED, (1, 1))]
+)
+def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
+    writes: int, cause: Cause, uptimes_s: tuple[int, int]
+) -> None:
+    cluster = Plain(writes=writes)
+    for node in THREE:
+        cluster.report_uptime(node, 86_400)
+    cluster.fail(THREE[1:], cause)
+    cluster.run(180)
+    for node, uptime_s in zip(THREE[1:], uptimes_s, strict=True):
+        cluster.silent.remove(node)
+        cluster.live(_address(node))
+        cluster.report(node)
+        cluster.report_uptime(node, uptime_s)
+    cluster.run(90)
+    assert not cluster.state.outages
+
+
+def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> None:
+    cluster = Plain()
+    cluster.own |= {node: {"state": "Shutdown"} for node in THREE[1:]}
+    assert cluster.run(20)[-1].level is Health.HEALTHY
+    cluster.writes = 0
+    assert cluster.run(20)[-1].level is Health.UNKNOWN
+
+
+@pytest.mark.parametrize(("dead", "level"), [(THREE[2:], Health.DEGRADED), (THREE[1:], Health.CRITICAL)])
+def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str, ...], level: Health) -> None:
+    cluster = Plain(writes=0)
+    cluster.own |= {node: {"state": "Replica"} for node in THREE[1:]}
+    cluster.run(10)
+    cluster.fail(dead)
+    assert cluster.run(40)[-1].level is level
 
 
 def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> None:

@@ -7,7 +7,7 @@ If the cluster was idle before, the alert is critical only after 15 s.
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.health.commits import is_busy
+from helios_desktop.core.cluster.health.commits import was_busy_at
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
@@ -29,7 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     count, what = len(silent), "do not respond" if silent[1:] else "does not respond"
     if count < lost and not evidence.lacks_quorum_without(count):
         count, what = lost, "take no part"
-    is_due = is_busy(evidence, facts.state.writes.rises) or facts.now_ns - since_ns >= _IDLE_NS
+    is_due = was_busy_at(evidence, since_ns) or facts.now_ns - since_ns >= _IDLE_NS
     yield Finding(
         nodes=tuple(silent),
         text=f"Writes are probably stopped: {members_text(others)} {'have' if others[1:] else 'has'} committed nothing "
