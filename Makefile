@@ -1,5 +1,5 @@
 # The commands for developers. Each one first creates .venv, or adds what it lacks. `make` lists them.
-.PHONY: help demo server test check lint coverage docs bench package lock clean
+.PHONY: help demo cluster server test check lint coverage docs bench package lock clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -16,6 +16,10 @@ demo: ## open the app on a local demo cluster; without a display, in this termin
 	@packaging/make-venv.sh demo $(VENV)
 	@echo "Starting the demo …"
 	@$(BIN)/python -m helios_desktop --demo --or-terminal
+
+cluster: ## start a real Raft cluster of three PySyncObj nodes; try ARGS=--help
+	@packaging/make-venv.sh cluster $(VENV)
+	@exec $(BIN)/python server/examples/pysyncobj_cluster.py $(ARGS)
 
 server: ## install both programs without Qt, for a machine without a screen
 	@packaging/make-venv.sh server $(VENV)
@@ -40,7 +44,7 @@ lint: ## run ruff, import-linter, deptry, and mypy for Linux, macOS and Windows
 	$(MYPY_PRODUCT) --platform darwin --cache-dir .mypy_cache/darwin
 	$(MYPY_PRODUCT) --platform win32 --cache-dir .mypy_cache/win32
 	$(BIN)/lint-imports --no-cache
-	$(BIN)/deptry helios_desktop server resources
+	$(BIN)/deptry helios_desktop server/helios_gateway resources
 
 coverage: ## run all tests, and write their branch coverage to build/coverage
 	@packaging/make-venv.sh check $(VENV)

@@ -2,6 +2,7 @@
 # make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
 #   server  both programs without Qt
 #   demo    the app without the gateway's extras; with Qt only if a window can be shown
+#   cluster the same, and the Raft library of the example
 #   test    the app, and what the quick tests need
 #   check   all of LOCK, of which the other packages are a part
 # Prints one message per problem; everything else goes to build/setup.log.
@@ -57,7 +58,8 @@ if [ ! -f "$part" ]; then
     check) cat "$lock" ;;
     test) cat packaging/test.lock ;;
     server) sed -f $filter packaging/app.lock ;;
-    demo)
+    demo | cluster)
+        [ "$purpose" = demo ] || sed -n '/^pysyncobj==/,/[^\\]$/p' "$lock"
         sed -f $filter -e '/^nats-py==/,/[^\\]$/d' -e '/^uvloop==/,/[^\\]$/d' packaging/app.lock
         compile=--no-compile # it starts sooner if Python compiles only the modules that it imports
         ;;

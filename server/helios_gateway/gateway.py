@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequenc
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 from urllib.parse import quote
 
 from aiohttp import hdrs, web
@@ -32,12 +32,15 @@ from helios_gateway.http.api_documents import ApiDocuments
 from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
 from helios_gateway.http.page import PageRoutes
 from helios_gateway.http.recording_queue import RecordingQueue
-from helios_gateway.http.rest import AdminRoutes, FaultRoutes, LoginRoutes, RecordingRoute
+from helios_gateway.http.rest import AdminRoutes, LoginRoutes, RecordingRoute
 from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
-from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
 from helios_gateway.websocket.hub import Hub
 from helios_gateway.websocket.route import SocketRoute
+
+if TYPE_CHECKING:
+    from helios_gateway.http.faults import FaultRoutes
+    from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 _RETRY_AFTER_STOP_S: Final = 5.0
 """After a restart, the gateway is usually back by then."""
@@ -70,7 +73,7 @@ def create_app(
     hub: Hub,
     auth: AuthService,
     access: AccessPolicy,
-    fault_routes: FaultRoutes | None,
+    fault_routes: "FaultRoutes | None",
     client_limits: ClientLimits,
     health: HealthRoutes | None = None,
     hubs: Mapping[str, Hub] = _NO_HUBS,
@@ -291,7 +294,9 @@ class Gateway:
             name: Hub(
                 cluster,
                 self._auth,
-                Envelopes(secrets.token_hex(8), now_ns, is_simulated=cluster.is_simulated),
+                Envelopes(
+                    secrets.token_hex(8), now_ns, is_simulated=cluster.is_simulated, infers=cluster.extras.infers
+                ),
                 options.limits,
                 self.metrics,
             )
@@ -302,11 +307,12 @@ class Gateway:
             options.limits, self.metrics, options.accounts, is_proxied=options.rules.is_proxied
         )
         self.access = AccessPolicy(options.rules, self.client_limits.rejections)
-        self._fault_routes = (
-            FaultRoutes(self.cluster, self._auth, self.access, options.limits.body_s)
-            if isinstance(self.cluster, SimulatedCluster)
-            else None
-        )
+        self._fault_routes: FaultRoutes | None = None
+        if self.cluster.is_simulated:
+            from helios_gateway.http import faults  # noqa: PLC0415 - it loads the simulation
+
+            simulated = cast("SimulatedCluster", self.cluster)
+            self._fault_routes = faults.FaultRoutes(simulated, self._auth, self.access, options.limits.body_s)
         self.health = health or GatewayHealth(clusters)
         self._health_routes = HealthRoutes(self.health, self._auth, self.access, self.metrics, self._gauges)
         self._members_changed = asyncio.Event()

@@ -19,11 +19,11 @@ from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
 from helios_gateway.admission.access import AccessRules
-from helios_gateway.admission.addresses import is_loopback
+from helios_gateway.admission.addresses import ANY_ADDRESS, is_loopback
 from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
-from helios_gateway.config.checks import ANY_ADDRESS, check_config, check_exposure
+from helios_gateway.config.checks import check_config, check_exposure
 from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload

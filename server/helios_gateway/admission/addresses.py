@@ -4,6 +4,7 @@ import ipaddress
 from typing import Final
 
 MAX_PORT: Final = 65_535
+ANY_ADDRESS: Final = frozenset({"", "0.0.0.0", "::"})  # noqa: S104 - only compared
 
 
 def is_loopback(host: str) -> bool:

@@ -3,17 +3,15 @@
 import ipaddress
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Final
 from urllib.parse import urlsplit
 
 from helios_desktop.core.config.toml_file import UNTRUSTED_ADVICE
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_gateway.accounts.account_database import may_exist
-from helios_gateway.admission.addresses import MAX_PORT, is_loopback
+from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
 from helios_gateway.config.reading import ConfigError, LoadedConfig
 from helios_gateway.config.schema import Config, KeyPath
 
-ANY_ADDRESS: Final = frozenset({"", "0.0.0.0", "::"})  # noqa: S104 - only compared
 _Problem = tuple[KeyPath, str]
 
 

@@ -37,7 +37,6 @@ from helios_desktop.core.sources.helios.rest import (
 )
 from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
 from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
-from helios_gateway.simulation.engine.faults import Fault
 
 Schema = dict[str, Any]
 _REFERENCE: Final = "#/components/schemas/{name}"
@@ -282,15 +281,6 @@ OPERATIONS: Final = (
     _get(RestCall.UPTIME_HISTORY, "The last 100 starts, stops and changes of leadership", UptimeHistory),
     _get(RestCall.SNAPSHOT, "The node's latest snapshot", SnapshotStatistics),
     _get(RestCall.METRICS, "The custom metrics", MetricsTable),
-    Operation(
-        (FAULTS_PATH,),
-        "post",
-        "Inject a fault into the simulated cluster; only from this machine",
-        (OkResponse,),
-        Fault,
-        errors={**_TOKEN_ERRORS, **_BODY_ERRORS},
-        error_types={400: FaultErrorResponse},
-    ),
     Operation((HEALTH_PATH,), "get", "Liveness probe", security=()),
     Operation(
         (READY_PATH,),
@@ -314,19 +304,28 @@ OPERATIONS: Final = (
 """In the order in which a client needs them."""
 
 
+def _fault_operation() -> Operation:
+    from helios_gateway.simulation.engine.faults import Fault  # noqa: PLC0415 - a real node needs no simulation
+
+    summary = "Inject a fault into the simulated cluster; only from this machine"
+    errors, error_types = {**_TOKEN_ERRORS, **_BODY_ERRORS}, {400: FaultErrorResponse}
+    return Operation((FAULTS_PATH,), "post", summary, (OkResponse,), Fault, errors=errors, error_types=error_types)
+
+
 def openapi_document(version: str) -> dict[str, Any]:
     """Return the OpenAPI 3.1 document of the HTTP API, with `version` as `info.version` and "/" as the server."""
+    operations = (*OPERATIONS, _fault_operation())
     return {
         "openapi": "3.1.0",
         "info": {"title": "helios-gateway", "version": version, "description": _DESCRIPTION},
         "servers": [{"url": "/"}],
         "paths": {
             path: {operation.method: _operation_object(path, operation)}
-            for operation in OPERATIONS
+            for operation in operations
             for path in operation.paths
         },
         "components": {
-            "schemas": components_of(_types()),
+            "schemas": components_of(_types(operations)),
             "securitySchemes": {
                 "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
                 "metrics": {"type": "http", "scheme": "bearer", "description": "The token in `metrics_token_file`."},
@@ -341,8 +340,8 @@ def openapi_document(version: str) -> dict[str, Any]:
     }
 
 
-def _types() -> Iterable[Any]:
-    for operation in OPERATIONS:
+def _types(operations: Iterable[Operation]) -> Iterable[Any]:
+    for operation in operations:
         yield from operation.responses
         yield from operation.error_types.values()
         if operation.body is not None:

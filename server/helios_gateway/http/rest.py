@@ -1,4 +1,4 @@
-"""The REST API: logins (wire.md §1), fault injection, recordings, and the routes under `/admin` (wire.md §5)."""
+"""The REST API: logins (wire.md §1), recordings, and the routes under `/admin` (wire.md §5)."""
 
 import asyncio
 import logging
@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 from aiohttp import hdrs, web
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
+from helios_desktop.core.model.json_codec import decode_as
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.helios.rest import (
     LOGIN_PATHS,
@@ -32,8 +32,6 @@ from helios_gateway.admission.access import AccessPolicy, authorize, require_adm
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.backend import AdminReads, ClusterBackend
 from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
-from helios_gateway.simulation.engine.faults import Fault, FaultError
-from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
 REVOKE_PATH: Final = "/api/admin/revoke"
@@ -43,11 +41,6 @@ _MAX_CHUNKS: Final = 256
 """Parsing a chunk of one byte takes as long as parsing a large one."""
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
-_decode_fault = msgspec.json.Decoder(Fault).decode
-_MAX_ERROR_LENGTH: Final = 200
-_ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")
-_MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
-_UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
 _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
@@ -122,7 +115,7 @@ class LoginRoutes:
     async def _revoke(self, request: web.Request) -> web.StreamResponse:
         claims = require_admin(request, self._auth)
         http_protocol.require_method(request, "POST")
-        match decode_as(RevokeRequest, await _read_body(request, self._body_s)):
+        match decode_as(RevokeRequest, await read_body(request, self._body_s)):
             case RevokeRequest(username=None, all=True):
                 revoked = self._auth.revoke_all()
             case RevokeRequest(username=str() as username, all=False):
@@ -133,11 +126,11 @@ class LoginRoutes:
         return http_protocol.json({"ok": True, "logins": revoked})
 
     async def _read(self, request: web.Request, body_type: type[T]) -> T | web.Response:
-        body = decode_as(body_type, await _read_body(request, self._body_s))
+        body = decode_as(body_type, await read_body(request, self._body_s))
         return http_protocol.text(400, "Invalid request") if isinstance(body, Malformed) else body
 
 
-async def _read_body(request: web.Request, timeout_s: float) -> bytes:
+async def read_body(request: web.Request, timeout_s: float) -> bytes:
     """Return the body of a request.
 
     The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
@@ -160,65 +153,6 @@ async def _read_body(request: web.Request, timeout_s: float) -> bytes:
         # The chunked encoding is invalid, or the client has disconnected. If it did so before this handler started,
         # aiohttp raises RuntimeError.
         raise web.HTTPBadRequest from None
-
-
-class FaultRoutes:
-    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
-
-    Args:
-        cluster: The simulation that gets the faults.
-        auth: Verifies the tokens.
-        access: Decides whether a client is on this machine.
-        body_s: The time limit for a request's body.
-    """
-
-    def __init__(self, cluster: SimulatedCluster, auth: AuthService, access: AccessPolicy, body_s: float) -> None:
-        self._cluster = cluster
-        self._auth = auth
-        self._access = access
-        self._body_s = body_s
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register `/api/demo/faults` for all HTTP methods."""
-        router.add_route("*", FAULTS_PATH, self._apply)
-
-    async def _apply(self, request: web.Request) -> web.StreamResponse:
-        require_admin(request, self._auth)
-        if not self._access.is_local(request):
-            return http_protocol.text(403, "Forbidden")
-        http_protocol.require_method(request, "POST")
-        raw = await _read_body(request, self._body_s)
-        try:
-            fault: Any = _decode_fault(raw)
-        except DECODE_ERRORS as error:
-            return _fault_error(*_field_and_reason(str(error)))
-        try:
-            await self._cluster.apply(fault)
-        except FaultError as error:
-            return _fault_error(error.field, error.reason)
-        return http_protocol.json({"ok": True})
-
-
-def _fault_error(field: str, reason: str) -> web.Response:
-    # The reason may quote the request.
-    text = reason if len(reason) <= _MAX_ERROR_LENGTH else reason[: _MAX_ERROR_LENGTH - 1] + "…"
-    return http_protocol.json({"ok": False, "field": field, "error": text}, status=400)
-
-
-def _field_and_reason(text: str) -> tuple[str, str]:
-    """Split an error message of msgspec into the invalid field, "" for the whole body, and the reason."""
-    missing = _MISSING_FIELD.search(text)
-    if missing is not None:
-        return missing[1], "a required field is missing"
-    unknown = _UNKNOWN_FIELD.search(text)
-    if unknown is not None:
-        # If unknown fields were ignored, a misspelled "oneway" would cut both directions and still report success.
-        return unknown[1], "unknown field for this fault"
-    path = _ERROR_PATH.search(text)
-    if path is None or not path[1]:
-        return "", f"invalid fault: {text}"
-    # "nodes[...]" means the field `nodes`.
-    return path[1].partition("[")[0], text[: path.start()]
 
 
 class RecordingRoute:

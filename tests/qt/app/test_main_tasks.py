@@ -15,11 +15,10 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.qt.app.programs import plain, timeline
+from tests.qt.app.programs import export, plain, timeline
 from tests.qt.user import choose, click, fill, opened, press
 from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.support.waiting import until
@@ -120,18 +119,6 @@ async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: 
     click(next(row for row in host.window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"))
     wanted = {topic.value: topic is not Topic.LATENCY for topic in Topic}
     await until(lambda: guide.subscriptions[-1][1] == wanted)
-
-
-async def export(window: MainWindow, file_format: Format, path: Path) -> str:
-    click(window.panels.timeline.header.export)
-    dialog = await opened(window, ExportDialog)
-    click(dialog.scopes[-1])
-    click(dialog.formats.buttons[file_format])
-    dialog.path.setText(str(path))
-    await until(dialog.save_button.isEnabled)
-    click(dialog.save_button)
-    await until(lambda: not window.findChildren(ExportDialog))
-    return path.read_text("utf-8-sig")  # noqa: ASYNC240 - a small file
 
 
 async def test_export_has_each_field_of_each_message(guide: GuideServer, host: WindowHost, tmp_path: Path) -> None:

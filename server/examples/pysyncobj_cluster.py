@@ -1,0 +1,266 @@
+"""Starts a real Raft cluster on this machine: PySyncObj nodes, each with a gateway, and a client that writes.
+
+PySyncObj is not Helios. It is another implementation of Raft, served with the same protocol. `Node` shows how to serve
+a node of your own; the rest starts and stops the processes. It needs Linux or macOS.
+"""
+
+import argparse
+import contextlib
+import multiprocessing
+import os
+import pickle
+import secrets
+import signal
+import socket
+import sys
+import tempfile
+import time
+from dataclasses import dataclass
+from multiprocessing.process import BaseProcess
+from pathlib import Path
+from typing import Any, ClassVar
+
+from pysyncobj import SyncObj, SyncObjConf, SyncObjException
+from pysyncobj.batteries import ReplCounter
+from pysyncobj.transport import TCPTransport
+
+from helios_gateway.api import NodeGateway
+
+STATES = ("Follower", "Candidate", "Leader")
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """What all processes must know. `names` has the name of each node by its Raft address."""
+
+    names: dict[str, str]
+    first_port: int
+    folder: Path
+    secret: str
+
+    def configuration(self, **options: Any) -> SyncObjConf:
+        """Return the settings of PySyncObj, with timeouts that a busy machine does not exceed."""
+        return SyncObjConf(
+            raftMinTimeout=3,
+            raftMaxTimeout=5,
+            appendEntriesPeriod=0.2,
+            connectionTimeout=6,
+            connectionRetryTime=1,
+            leaderFallbackTimeout=10,
+            commandsWaitLeader=False,
+            password=self.secret,  # PySyncObj unpickles what it receives, so other local users must stay out
+            **options,
+        )
+
+
+class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no types
+    """Measures the round trips of AppendEntries: the leader adds the time, and the follower sends it back."""
+
+    totals: ClassVar[dict[str, float]] = {}
+    leaders_time: float | None = None
+
+    def send(self, node: Any, message: dict[str, Any]) -> Any:
+        """Send a message of Raft with the time."""
+        sent = time.monotonic() if message["type"] == "append_entries" else self.leaders_time
+        return super().send(node, message | {"sent": sent})
+
+    def _onMessageReceived(self, node: Any, message: dict[str, Any]) -> None:  # noqa: N802 - PySyncObj's name
+        if message["type"] == "append_entries":
+            self.leaders_time = message["sent"]
+        elif message["type"] == "next_node_idx" and message.get("sent"):
+            took_ms, old = (time.monotonic() - message["sent"]) * 1000, self.totals
+            count = old.get("count", 0) + 1
+            # A new dictionary each time, because the gateway reads it from its own thread.
+            TimedTransport.totals = {
+                "count": count,
+                "avg_value_ms": (old.get("avg_value_ms", 0) * (count - 1) + took_ms) / count,
+                "min_value_ms": min(old.get("min_value_ms", took_ms), took_ms),
+                "max_value_ms": max(old.get("max_value_ms", took_ms), took_ms),
+            }
+        super()._onMessageReceived(node, message)
+
+
+class Node:
+    """One member of the cluster, which replicates a counter, and its gateway."""
+
+    def __init__(self, cluster: Cluster, address: str, session: int) -> None:
+        self.cluster, self.name, self.session, self.started = cluster, cluster.names[address], session, time.monotonic()
+        self.counter = ReplCounter()
+        self.gateway = NodeGateway(
+            self.status,
+            latency=self.latency,
+            uptime=self.uptime,
+            admins={"admin": "admin123"},
+            port=cluster.first_port + list(cluster.names).index(address),
+        )
+        configuration = cluster.configuration(
+            journalFile=str(cluster.folder / f"{self.name}.journal"),
+            fullDumpFile=str(cluster.folder / f"{self.name}.snapshot"),
+            logCompactionMinTime=120,
+            useFork=False,
+            serializer=self.write_snapshot,
+            deserializer=self.read_snapshot,
+            onStateChanged=self.state_changed,
+        )
+        peers = [other for other in cluster.names if other != address]
+        self.raft = SyncObj(address, peers, configuration, [self.counter], transportClass=TimedTransport)
+
+    def status(self) -> dict[str, Any]:
+        """Return what this node knows about the cluster."""
+        status = self.raft.getStatus()
+        return {
+            "node_id": self.name,
+            "state": STATES[status["state"]],
+            "term": status["raft_term"],
+            "commit_index": status["commit_idx"],
+            "last_applied": status["last_applied"],
+            "leader": self.cluster.names[status["leader"].id] if status["leader"] else "",
+            "peers": sorted(self.cluster.names[peer.id] for peer in self.raft.otherNodes),
+        }
+
+    def latency(self) -> dict[str, Any] | None:
+        """Return the totals since the start; None if this node has never led."""
+        return {"aggregated": {"append_entries": TimedTransport.totals}} if TimedTransport.totals else None
+
+    def uptime(self) -> dict[str, Any]:
+        """Return how long this process has run. The sum of all runs is not known."""
+        uptime = f"{time.monotonic() - self.started:.1f}s"
+        return {"current_uptime": uptime, "total_sessions": self.session, "total_uptime": None}
+
+    def state_changed(self, old: int, new: int) -> None:
+        """Publish a new role. PySyncObj calls this from its thread, just before a candidate raises its term."""
+        term = self.raft.raftCurrentTerm + (STATES[new] == "Candidate")
+        self.gateway.publish("state_change", {"old_state": STATES[old], "new_state": STATES[new], "term": term})
+
+    def write_snapshot(self, path: str, raft_data: tuple[Any, ...]) -> None:
+        """Save the counter with the last entries of the log, and publish that."""
+        started = time.monotonic()
+        size = Path(path).write_bytes(pickle.dumps((self.counter.get(), raft_data)))
+        _command, index, term = raft_data[0]
+        took_ms = (time.monotonic() - started) * 1000
+        self.gateway.publish("snapshot", {"index": index, "term": term, "size_bytes": size, "duration_ms": took_ms})
+
+    def read_snapshot(self, path: str) -> Any:
+        """Restore the counter, and return the part that belongs to PySyncObj."""
+        value, raft_data = pickle.loads(Path(path).read_bytes())  # noqa: S301 - written by a node of this cluster
+        self.counter.set(value, _doApply=True)
+        return raft_data
+
+
+def run_node(cluster: Cluster, address: str, session: int) -> None:
+    """Run a node until it is killed, or the process that started it has ended."""
+    node, parent = Node(cluster, address, session), multiprocessing.parent_process()
+    try:
+        with node.gateway:
+            while parent and parent.is_alive():
+                writes = {"type": "counter", "help": "Writes that this node has applied", "value": node.counter.get()}
+                node.gateway.publish("custom_metrics", {"writes_total": writes})
+                parent.join(5)
+    except OSError as error:
+        sys.exit(f"{node.name}: {error}")
+
+
+def say(text: str) -> None:
+    """Print a line with the time."""
+    sys.stdout.write(f"{time.strftime('%H:%M:%S')}  {text}\n")
+    sys.stdout.flush()
+
+
+class Supervisor:
+    """Starts the nodes, and says when one has ended."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.running: dict[str, BaseProcess] = {}
+        self.sessions = dict.fromkeys(cluster.names, 0)
+        self.should_start = True
+
+    def request_start(self, *_signal: object) -> None:
+        """Let the next `check` start the nodes that do not run."""
+        self.should_start = True
+
+    def check(self) -> None:
+        """Report the nodes that have ended, and start them if that was requested."""
+        should_start, self.should_start = self.should_start, False
+        for address, name in self.cluster.names.items():
+            if address in self.running and (code := self.running[address].exitcode) is not None:
+                del self.running[address]
+                if code > 0:  # it has said why
+                    sys.exit(code)
+                say(f"{name} has ended. Start it again with: kill -USR1 {os.getpid()}")
+            if should_start and address not in self.running:
+                pid = self._start(address)
+                say(f"{name} is process {pid}. Kill: kill -9 {pid}  Freeze: kill -STOP {pid}  Thaw: kill -CONT {pid}")
+
+    def _start(self, address: str) -> int | None:
+        self.sessions[address] += 1
+        arguments = (self.cluster, address, self.sessions[address])
+        process = self.running[address] = multiprocessing.get_context("spawn").Process(target=run_node, args=arguments)
+        # The node inherits this, so that Ctrl+C reaches only this process, which then ends the nodes.
+        handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
+        process.start()
+        signal.signal(signal.SIGINT, handler)
+        return process.pid
+
+    def kill_all(self) -> None:
+        """End all nodes, also frozen ones."""
+        for process in self.running.values():
+            process.kill()
+            process.join()
+
+
+def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
+    """Write up to ten times per second, and say when writes begin to fail or to work."""
+    counter, did_work = ReplCounter(), False
+    client = SyncObj(
+        None, list(cluster.names), cluster.configuration(), [counter]
+    )  # without an address, it has no vote
+    try:
+        while True:
+            supervisor.check()
+            try:
+                counter.inc(sync=True, timeout=2)
+                works = True
+            except SyncObjException:
+                works = False
+            if works != did_work:
+                say("client: writes work" if works else "client: writes fail")
+            did_work = works
+            time.sleep(0.1)
+    finally:
+        client.destroy()
+
+
+def free_addresses(count: int) -> list[str]:
+    """Return addresses for the nodes to talk to each other."""
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [f"127.0.0.1:{server.getsockname()[1]}" for server in servers]
+
+
+def main() -> None:
+    """Run the cluster until Ctrl+C. Its data is deleted then."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--port", type=int, default=8080, help="the port of the first gateway (default: 8080)")
+    parser.add_argument("--nodes", type=int, default=3, choices=range(1, 10), metavar="1-9", help="default: 3")
+    options = parser.parse_args()
+    if not 0 < options.port <= 65536 - options.nodes:
+        parser.error(f"--port must be between 1 and {65536 - options.nodes}")
+    names = {address: f"node{number}" for number, address in enumerate(free_addresses(options.nodes), 1)}
+    gateways = ",".join(f"localhost:{options.port + number}" for number in range(options.nodes))
+    program = os.path.relpath(Path(sys.executable).with_name("helios-desktop"))
+    say(f"Open the window with: HELIOS_PASSWORD=admin123 {program} {gateways} --user admin")
+    say("Ctrl+C stops the cluster, and deletes its data.")
+    with tempfile.TemporaryDirectory(prefix="pysyncobj-") as folder, contextlib.suppress(KeyboardInterrupt):
+        supervisor = Supervisor(Cluster(names, options.port, Path(folder), secrets.token_hex()))
+        signal.signal(signal.SIGUSR1, supervisor.request_start)
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, signal.default_int_handler)
+        try:
+            write_forever(supervisor.cluster, supervisor)
+        finally:
+            supervisor.kill_all()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,80 @@
+"""Fault injection into a simulated cluster. A gateway for a real cluster does not load this module."""
+
+import re
+from typing import Any, Final
+
+import msgspec
+from aiohttp import web
+
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_gateway.accounts.auth import AuthService
+from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, require_admin
+from helios_gateway.http.rest import FAULTS_PATH, read_body
+from helios_gateway.simulation.engine.faults import Fault, FaultError
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+
+_decode_fault = msgspec.json.Decoder(Fault).decode
+_MAX_ERROR_LENGTH: Final = 200
+_ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")
+_MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
+_UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
+
+
+class FaultRoutes:
+    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
+
+    Args:
+        cluster: The simulation that gets the faults.
+        auth: Verifies the tokens.
+        access: Decides whether a client is on this machine.
+        body_s: The time limit for a request's body.
+    """
+
+    def __init__(self, cluster: SimulatedCluster, auth: AuthService, access: AccessPolicy, body_s: float) -> None:
+        self._cluster = cluster
+        self._auth = auth
+        self._access = access
+        self._body_s = body_s
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register `/api/demo/faults` for all HTTP methods."""
+        router.add_route("*", FAULTS_PATH, self._apply)
+
+    async def _apply(self, request: web.Request) -> web.StreamResponse:
+        require_admin(request, self._auth)
+        if not self._access.is_local(request):
+            return http_protocol.text(403, "Forbidden")
+        http_protocol.require_method(request, "POST")
+        raw = await read_body(request, self._body_s)
+        try:
+            fault: Any = _decode_fault(raw)
+        except DECODE_ERRORS as error:
+            return _fault_error(*_field_and_reason(str(error)))
+        try:
+            await self._cluster.apply(fault)
+        except FaultError as error:
+            return _fault_error(error.field, error.reason)
+        return http_protocol.json({"ok": True})
+
+
+def _fault_error(field: str, reason: str) -> web.Response:
+    # The reason may quote the request.
+    text = reason if len(reason) <= _MAX_ERROR_LENGTH else reason[: _MAX_ERROR_LENGTH - 1] + "…"
+    return http_protocol.json({"ok": False, "field": field, "error": text}, status=400)
+
+
+def _field_and_reason(text: str) -> tuple[str, str]:
+    """Split an error message of msgspec into the invalid field, "" for the whole body, and the reason."""
+    missing = _MISSING_FIELD.search(text)
+    if missing is not None:
+        return missing[1], "a required field is missing"
+    unknown = _UNKNOWN_FIELD.search(text)
+    if unknown is not None:
+        # If unknown fields were ignored, a misspelled "oneway" would cut both directions and still report success.
+        return unknown[1], "unknown field for this fault"
+    path = _ERROR_PATH.search(text)
+    if path is None or not path[1]:
+        return "", f"invalid fault: {text}"
+    # "nodes[...]" means the field `nodes`.
+    return path[1].partition("[")[0], text[: path.start()]

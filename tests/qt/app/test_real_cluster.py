@@ -1,0 +1,163 @@
+"""The real window on the cluster of `make cluster`, compared with what the client that writes has seen."""
+
+import asyncio
+import csv
+import os
+import re
+import signal
+import socket
+import sys
+import time
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, suppress
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.qt.app.window_host import WindowHost
+from tests.qt.app.programs import export, plain, timeline
+from tests.support.waiting import until
+
+EXAMPLE = Path(__file__).parents[3] / "server/examples/pysyncobj_cluster.py"
+STATUS_S = 5
+
+pytestmark = [pytest.mark.real_server, pytest.mark.skipif(IS_WINDOWS, reason="the example uses POSIX signals")]
+
+
+class Example:
+    """The process of the example, and what it has printed."""
+
+    def __init__(self, process: asyncio.subprocess.Process) -> None:
+        self.process, self.output, self.recoveries_s = process, "", list[float]()
+
+    async def read(self) -> None:
+        """Collect the output until it ends, and the times at which writes began to work."""
+        assert self.process.stdout is not None
+        async for line in self.process.stdout:
+            self.output += line.decode()
+            if b"writes work" in line:
+                self.recoveries_s.append(time.time())
+
+    @property
+    def pids(self) -> dict[str, int]:
+        """The latest process of each node."""
+        return {node: int(pid) for node, pid in re.findall(r"(node\d) is process (\d+)", self.output)}
+
+    def can_write(self) -> bool:
+        """Return whether the client's last write worked."""
+        return self.output.rfind("writes work") > self.output.rfind("writes fail")
+
+    async def kill(self, *nodes: str) -> None:
+        """Kill the nodes, and wait until the example has noticed it."""
+        ended = self.output.count("has ended") + len(nodes)
+        for node in nodes:
+            os.kill(self.pids[node], signal.SIGKILL)
+        await until(lambda: self.output.count("has ended") == ended)
+
+    def start_again(self) -> None:
+        """Do what the example says."""
+        os.kill(int(re.findall(r"kill -USR1 (\d+)", self.output)[-1]), signal.SIGUSR1)
+
+
+def three_free_ports() -> int:
+    """Return the first. They are below those that the system hands out, so they stay free while a node is down."""
+    for first in range(21_000 + os.getpid() % 3_000 * 3, 32_000, 3):
+        with suppress(OSError), ExitStack() as stack:
+            for port in range(first, first + 3):
+                stack.enter_context(socket.create_server(("127.0.0.1", port)))
+            return first
+    pytest.fail("no three ports in a row are free")
+
+
+@pytest.fixture
+async def example(tmp_path: Path) -> AsyncIterator[Example]:
+    (tmp_path / "data").mkdir()
+    process = await asyncio.create_subprocess_exec(
+        *(sys.executable, EXAMPLE, "--port", str(three_free_ports())),
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+        env=os.environ | {"TMPDIR": str(tmp_path / "data")},
+        start_new_session=True,
+    )
+    started = Example(process)
+    reading = asyncio.create_task(started.read())
+    try:
+        await until(lambda: started.can_write() or reading.done())
+        assert started.can_write(), started.output
+        yield started
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        await reading
+        await process.wait()
+
+
+async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_majority_die(
+    host: WindowHost, example: Example, tmp_path: Path
+) -> None:
+    window, addresses = host.window, re.findall(r"helios-desktop (\S+) --user admin", example.output)[0]
+    await host.connect(ClusterConfig("real", parse_addresses(addresses), Credentials("admin", "admin123")))
+
+    async def until_shown(*texts: str) -> None:
+        await until(lambda: all(text in plain(" ".join(window.panels.header.headline)) for text in texts))
+
+    def nodes(state: str) -> list[str]:
+        return sorted(node for node, widget in window.panels.nodes.cards.items() if widget.card.state == state)
+
+    async def healthy() -> list[str]:
+        await until(example.can_write)
+        await until_shown("Healthy", "Writes work")
+        await until(lambda: (len(nodes("Leader")), len(nodes("Follower"))) == (1, 2))
+        return nodes("Leader") + nodes("Follower")
+
+    _leader, follower, _other = await healthy()
+    await example.kill(follower)
+    await until_shown(f"{follower} does not respond", "Writes work")
+    await until(lambda: nodes("Not responding") == [follower] and example.can_write())
+    example.start_again()
+
+    leader, *_followers = await healthy()
+    recoveries = len(example.recoveries_s)
+    await example.kill(leader)
+    await until(lambda: len(example.recoveries_s) > recoveries)
+    await until_shown(f"{leader} does not respond", "Writes work")
+    await until(lambda: nodes("Not responding") == [leader] and nodes("Leader"))
+    await until(lambda: re.search(rf"(?!{leader})node\d (became leader|took over)", timeline(window)))
+    example.start_again()
+
+    *majority, _survivor = await healthy()
+    killed_s = time.time()
+    await example.kill(*majority)
+    await until_shown("2 of 3 nodes do not respond", "Writes are probably stopped")
+    await until(lambda: nodes("Not responding") == sorted(majority) and not nodes("Leader"))
+    await until(lambda: time.time() - killed_s > 4 * STATUS_S)  # long enough for uptimes to prove it
+    assert not example.can_write()
+    started_s = time.time()
+    example.start_again()
+    await healthy()
+    await until(lambda: "Writes were stopped for" in timeline(window))
+
+    rows = list(csv.DictReader((await export(window, Format.CSV, tmp_path / "timeline.csv")).splitlines()))
+    assert {follower, leader, *majority} == {
+        node for row in rows if row["type"] == "fault" for node in re.findall(r"node\d", row["node"])
+    }
+    outage = max((row for row in rows if row["type"] == "outage"), key=lambda row: float(row["duration_s"] or 0))
+    assert killed_s - 3 * STATUS_S < datetime.fromisoformat(outage["received_at"]).timestamp() < started_s
+    assert STATUS_S < float(outage["duration_s"]) < example.recoveries_s[-1] - killed_s + STATUS_S
+
+
+async def test_ctrl_c_leaves_nothing_behind_also_of_a_frozen_node(example: Example, tmp_path: Path) -> None:
+    os.kill(example.pids["node2"], signal.SIGSTOP)
+    os.killpg(example.process.pid, signal.SIGINT)
+    assert await example.process.wait() == 0
+    for pid in example.pids.values():
+        with pytest.raises(ProcessLookupError):
+            os.kill(pid, 0)
+    assert "Traceback" not in example.output
+    assert not [*(tmp_path / "data").iterdir()]
