@@ -6,6 +6,7 @@ a node of your own; the rest starts and stops the processes. It needs Linux or m
 
 import argparse
 import contextlib
+import logging
 import multiprocessing
 import os
 import pickle
@@ -150,6 +151,7 @@ class Node:
 def run_node(cluster: Cluster, address: str, session: int) -> None:
     """Run a node until it is killed, or the process that started it has ended."""
     node, parent = Node(cluster, address, session), multiprocessing.parent_process()
+    logging.getLogger("helios_gateway").setLevel(logging.ERROR)  # after a restart, clients come with old tokens
     try:
         with node.gateway:
             while parent and parent.is_alive():
@@ -157,7 +159,8 @@ def run_node(cluster: Cluster, address: str, session: int) -> None:
                 node.gateway.publish("custom_metrics", {"writes_total": writes})
                 parent.join(5)
     except OSError as error:
-        sys.exit(f"{node.name}: {error}")
+        advice = 'Choose other ports, as in: make cluster ARGS="--port 9000"'
+        sys.exit(f"{node.name} cannot open the port of its gateway: {error.__cause__ or error}. {advice}")
 
 
 def say(text: str) -> None:
@@ -259,6 +262,7 @@ def main() -> None:
         try:
             write_forever(supervisor.cluster, supervisor)
         finally:
+            signal.signal(signal.SIGINT, signal.SIG_IGN)
             supervisor.kill_all()
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import re
 import ssl
 import threading
 from collections.abc import Callable, Collection, Mapping
@@ -22,10 +23,9 @@ from helios_desktop.core.model.messages import (
     Status,
     Uptime,
 )
-from helios_desktop.core.model.timestamps import parse_duration
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts, check_username, is_valid_password
 from helios_gateway.admission.access import AccessRules
-from helios_gateway.admission.addresses import ANY_ADDRESS, is_loopback
+from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
 from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent, Notice
 from helios_gateway.gateway import Gateway, GatewayOptions
 
@@ -39,6 +39,15 @@ _PUBLISHED: Final = {
     "snapshot": Snapshot,
     "custom_metrics": dict[str, Metric | None],
     "error": ServerError,
+}
+_OPTIONAL: Final = {"last_applied", "total_sessions", "total_uptime", "peer_address", "size_bytes", "duration_ms"}
+_STATE: Final = "Leader|Follower|Candidate|Learner", "Leader, Follower, Candidate or Learner"
+_PATTERNS: Final = {
+    **dict.fromkeys(("state", "old_state", "new_state"), _STATE),
+    **dict.fromkeys(("node_id", "peer_id", "error"), (".+", "a text that is not empty")),
+    **dict.fromkeys(("term", "commit_index", "last_applied", "index"), (r"\d+", "at least 0")),
+    **dict.fromkeys(("current_uptime", "total_uptime"), (r"(\d+(\.\d+)?(h|m|s|ms))+", "like '90s' or '1h30m0s'")),
+    "event_type": ("added|removed", "added or removed"),
 }
 _log = logging.getLogger(__name__)
 
@@ -65,7 +74,7 @@ class NodeGateway:
         url: The address for clients, such as `http://127.0.0.1:8080`; "" before the block is entered.
 
     Raises:
-        ValueError: An account is invalid, or the address would be unsafe or useless.
+        ValueError: An option is invalid, or the address would be unsafe or useless.
     """
 
     def __init__(
@@ -82,6 +91,13 @@ class NodeGateway:
         allowed_hosts: Collection[str] = (),
         behind_proxy: bool = False,
     ) -> None:
+        for name, is_valid, expected in (
+            ("status, latency and uptime", all(map(callable, (status, latency, uptime))), "functions"),
+            ("port", type(port) is int and 0 <= port <= MAX_PORT, f"a number from 0 to {MAX_PORT}"),
+            ("tls", isinstance(tls, ssl.SSLContext | None), "an ssl.SSLContext"),
+        ):
+            if not is_valid:
+                raise ValueError(f"{name} must be {expected}")
         if not (is_loopback(host) or tls or behind_proxy):
             raise ValueError(f"refusing to serve on {host!r} unencrypted: pass tls, or behind_proxy=True")
         if host in ANY_ADDRESS and not (allowed_hosts or behind_proxy):
@@ -165,8 +181,7 @@ def _checked(message_type: str, data: object) -> Any:
             _check_keys({name: plain[name] for name in metrics}, CustomMetrics(metrics).record(), "$")
         else:
             _check_keys(plain, body.record(), "$")
-        if isinstance(body, Uptime):
-            _check_durations(body)
+            _check_values(plain)
     except (TypeError, ValueError, msgspec.MsgspecError) as error:
         raise ValueError(f"invalid {message_type}: {error}") from None
     return body
@@ -187,10 +202,13 @@ def _check_keys(given: object, documented: object, path: str) -> None:
             _check_keys(item, None, f"{path}[]")
 
 
-def _check_durations(uptime: Uptime) -> None:
-    for text in (uptime.current_uptime, uptime.total_uptime):
-        if text is not None and parse_duration(text) is None:
-            raise ValueError(f"{text!r} is not a duration like '90s' or '1h30m0s'")
+def _check_values(data: Any) -> None:
+    """Refuse what our own reader would accept from a server, but what is certainly a mistake of the caller."""
+    for key, value in data.items():
+        if value is None and key not in _OPTIONAL:
+            raise ValueError(f"`{key}` cannot be None")
+        if value is not None and key in _PATTERNS and not re.fullmatch(_PATTERNS[key][0], str(value), re.DOTALL):
+            raise ValueError(f"`{key}` must be {_PATTERNS[key][1]}, not {value!r}")
 
 
 class _Node:

@@ -97,7 +97,11 @@ async def test_wrong_message_raises_and_is_not_sent(
     [
         ({"status": lambda: EXAMPLES["status"] | {"role": "Leader"}}, "invalid status: `role` is unknown"),
         ({"status": lambda: EXAMPLES["status"] | {"peers": [{"id": "node2"}]}}, "cannot be an object"),
-        ({"uptime": lambda: EXAMPLES["uptime"] | {"current_uptime": "1 day"}}, "not a duration"),
+        ({"uptime": lambda: EXAMPLES["uptime"] | {"current_uptime": "1 day"}}, "must be like '90s'"),
+        ({"status": lambda: EXAMPLES["status"] | {"state": "StateLeader"}}, "must be Leader, Follower"),
+        ({"status": lambda: EXAMPLES["status"] | {"peers": None}}, "`peers` cannot be None"),
+        ({"status": EXAMPLES["status"]}, "must be functions"),
+        ({"tls": True}, "must be an ssl.SSLContext"),
         ({"admins": {}}, "at least one user"),
         ({"admins": {"ada": None}}, "the password of ada must be"),
         ({"viewers": {"ada": PASSWORD}}, "in common"),
@@ -131,9 +135,9 @@ async def test_threads_publish_in_order_while_the_gateway_is_busy() -> None:
         is_called.set()
         is_free.wait()
 
-    def publish_terms(name: str) -> None:
-        for term in range(100):
-            gateway.publish("state_change", {"old_state": name, "new_state": "Leader", "term": term})
+    def publish_errors(name: str) -> None:
+        for number in range(100):
+            gateway.publish("error", {"error": f"{name}{number}"})
 
     is_free.set()
     with node_gateway(latency=latency) as gateway:
@@ -142,11 +146,11 @@ async def test_threads_publish_in_order_while_the_gateway_is_busy() -> None:
             is_free.clear()
             is_called.clear()
             await asyncio.to_thread(is_called.wait)
-            await asyncio.gather(*(asyncio.to_thread(publish_terms, name) for name in "abc"))
+            await asyncio.gather(*(asyncio.to_thread(publish_errors, name) for name in "abc"))
             is_free.set()
-            changes = [(await received(connected, "state_change"))["data"] for _change in range(300)]
+            texts = [(await received(connected, "error"))["data"]["error"] for _error in range(300)]
     for name in "abc":
-        assert [change["term"] for change in changes if change["old_state"] == name] == list(range(100))
+        assert [int(text[1:]) for text in texts if text[0] == name] == list(range(100))
 
 
 async def test_last_message_arrives_before_the_gateway_ends_and_later_ones_are_dropped() -> None:
@@ -193,7 +197,7 @@ def test_serving_loads_neither_qt_nor_the_simulation() -> None:
 @pytest.mark.slow
 async def test_program_of_the_how_to_runs() -> None:
     code = re.findall(r"```python\n(.*?)```", (DOCS / "how-to/own-node.md").read_text("utf-8"), re.DOTALL)[0]
-    command = (sys.executable, "-u", "-c", code.replace("port=8080", "port=0"))
+    command = (sys.executable, "-u", "-c", code.replace("port=8090", "port=0"))
     environment = os.environ | {"HELIOS_PASSWORD": PASSWORD}
     node = await asyncio.create_subprocess_exec(
         *command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment

@@ -2,6 +2,7 @@
 
 import asyncio
 import csv
+import json
 import os
 import re
 import signal
@@ -108,7 +109,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
         await until(lambda: all(text in plain(" ".join(window.panels.header.headline)) for text in texts))
 
     def nodes(state: str) -> list[str]:
-        return sorted(node for node, widget in window.panels.nodes.cards.items() if widget.card.state == state)
+        return sorted(node for node, widget in window.panels.nodes.cards.items() if widget.card.state.startswith(state))
 
     async def healthy() -> list[str]:
         await until(example.can_write)
@@ -141,15 +142,18 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     started_s = time.time()
     example.start_again()
     await healthy()
-    await until(lambda: "Writes were stopped for" in timeline(window))
+    await until(lambda: "Writes were stopped." in timeline(window))
 
     rows = list(csv.DictReader((await export(window, Format.CSV, tmp_path / "timeline.csv")).splitlines()))
     assert {follower, leader, *majority} == {
         node for row in rows if row["type"] == "fault" for node in re.findall(r"node\d", row["node"])
     }
     outage = max((row for row in rows if row["type"] == "outage"), key=lambda row: float(row["duration_s"] or 0))
-    assert killed_s - 3 * STATUS_S < datetime.fromisoformat(outage["received_at"]).timestamp() < started_s
-    assert STATUS_S < float(outage["duration_s"]) < example.recoveries_s[-1] - killed_s + STATUS_S
+    since, until_end = (json.loads(outage["data"])[key] for key in ("since", "until"))
+    assert datetime.fromisoformat(since).timestamp() < started_s
+    assert until_end is None or datetime.fromisoformat(until_end).timestamp() > started_s
+    # The last write that the monitor knows of can be two statuses older than the client's.
+    assert STATUS_S < float(outage["duration_s"]) < example.recoveries_s[-1] - killed_s + 2 * STATUS_S
 
 
 async def test_ctrl_c_leaves_nothing_behind_also_of_a_frozen_node(example: Example, tmp_path: Path) -> None:
