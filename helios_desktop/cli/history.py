@@ -9,7 +9,7 @@ from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
-from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.journal.paths import is_set_aside, journal_folder
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -17,25 +17,38 @@ from helios_desktop.core.sources.registry import source_of_scheme
 
 
 def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
-    """Return the journal of a saved cluster or of addresses, and print where it ends. None if there is none."""
+    """Return the journal of a saved cluster or of addresses, and print where it ends. None if there is none.
+
+    Raises:
+        CommandError: Its journal cannot be read, or one that may be its journal.
+    """
     from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
 
-    key = histories.parse_key(*_addresses_and_id(name))
-    found = [history for history in histories.list_histories(journal_folder()) if history.key.matches(key)]
-    history = histories.find_history(found, key)
-    if history is None or not history.last_ns:
-        return None
-    print_message(sys.stderr, f"reading the history of {name}, recorded until {log_time_text(history.last_ns, zone)}")
-    for other in (other for other in found if other is not history and other.last_ns):
-        print_message(sys.stderr, f"not read: another history until {log_time_text(other.last_ns, zone)}, {other.path}")
-    return history.path
+    key, listed = histories.parse_key(*_addresses_and_id(name)), histories.list_histories(journal_folder())
+    history = histories.find_history(listed, key)
+    # A file that no longer says whose it is can be the one, unless it is older, or the saved cluster has its own.
+    is_own = history is not None and key.owner and history.key.owner
+    for other in listed if any(key) else ():
+        is_unknown = other.error and not (any(other.key) or is_own or is_set_aside(other.path))
+        if is_unknown and (history is None or other.last_ns > history.last_ns):
+            raise CommandError(ExitCode.FAILURE, f"This may be the history of {name}: {other.error}")
+    if history is not None and history.error:
+        raise CommandError(ExitCode.FAILURE, f"The history of {name} cannot be read. {history.error}")
+    if history is not None and history.last_ns:
+        until = log_time_text(history.last_ns, zone)
+        print_message(sys.stderr, f"reading the history of {name}, recorded until {until}")
+    others = (other for other in listed if other.key.matches(key) or (other.error and any(key) and not any(other.key)))
+    for other in (other for other in others if other is not history and other.last_ns):
+        what = other.error or f"another history until {log_time_text(other.last_ns, zone)}, {other.path}"
+        print_message(sys.stderr, f"not read: {what}")
+    return history.path if history is not None and history.last_ns else None
 
 
 def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path | None:
     """Return `history_of` a cluster; None also if `--since` asks for logs, which have no gaps.
 
     Raises:
-        CommandError: The range is in the past of a Helios cluster that has no history.
+        CommandError: The range is in the past of a Helios cluster that has no history, or `history_of` fails.
     """
     texts, saved_id = _addresses_and_id(name)
     try:

@@ -1,6 +1,6 @@
 """A user's week: the program without its window, over real sockets, against servers that know only the guide.
 
-Each message is in the right cluster's timeline and export exactly once, or lies in a gap that both name, or is older
+Each message is in the timeline and export exactly once, or lies in a gap that both name, or is older
 than the retention. Each election and change of membership that can be known has one row.
 """
 
@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from functools import partial, wraps
 from itertools import count
 from pathlib import Path
+from random import Random
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 from unittest.mock import Mock, patch
@@ -31,27 +32,30 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.observation import RECEIVING, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.monitor.recorded import describe_run, watch
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.files import remove
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.helios_days import zero_page
 from tests.support.timelines import rows_of
 from tests.support.waiting import until
 
 KEEP_S: Final = DAY_S
 GAPS: Final = {"no_data", "monitor_suspended", "connection_lost", "connection_failed"}
-MEANWHILE: Final = st.sets(st.sampled_from(["election", "member", "other cluster"]))
+MEANWHILE: Final = st.sets(st.sampled_from(["election", "member"]))
 GATEWAYS: Final = st.sampled_from([(0, 1), (1, 0), (0,), (1,)])
 
 
@@ -71,7 +75,6 @@ class _Cluster:
     changes: dict[str, int] = field(default_factory=dict)
     seen: set[str] = field(default_factory=set)
     seen_ns: int = 0
-    gateways: set[int] = field(default_factory=set)
 
     @property
     def leader(self) -> str:
@@ -103,7 +106,8 @@ class _Week(RuleBasedStateMachine):
         self.folder = Path(self.stack.enter_context(TemporaryDirectory()), "journals")
         self.shift_ns = time.time_ns() - time.monotonic_ns() - round(60 * DAY_S * NS)
         self.stack.enter_context(patch("helios_desktop.core.monitor.clock.elapsed_ns", self.now_ns))
-        self.cluster, self.other = (_Cluster([f"{name}{number}" for number in range(3)]) for name in ("prod", "stage"))
+        self.stack.enter_context(patch("tests.support.guide_server.TIMESTAMP", ""))  # its date would stop retention
+        self.cluster = _Cluster([f"prod{number}" for number in range(3)])
         self.servers: list[GuideServer] = []
         self.gateways: tuple[int, ...] = (0, 1)
         self.host, self.name, self.credentials = "127.0.0.1", "", Credentials(USERNAME, PASSWORD)
@@ -175,7 +179,7 @@ class _Week(RuleBasedStateMachine):
     @step
     async def edit_addresses(self, gateways: tuple[int, ...], host: str) -> None:
         # Without a name, a common address is all that leads to a history.
-        if all(not cluster.gateways or cluster.gateways & {*gateways} for cluster in (self.cluster, self.other)):
+        if self.name or {*self.gateways} & {*gateways}:
             only_adds, monitor = host == self.host and {*self.gateways} <= {*gateways}, self.monitor
             self.gateways, self.host = gateways, host
             await self.connect()
@@ -207,6 +211,67 @@ class _Week(RuleBasedStateMachine):
     async def change_while_watched(self, what: str) -> None:
         await self.change({what})
 
+    @rule()
+    @step
+    async def mistype_an_address(self) -> None:
+        """One start has an address of another cluster, which is opened after the correction."""
+        for mistake in ("localhost:9", ""):
+            await self.fleet.end()
+            self.fleet = Fleet(self.watch, Mock())
+            await self.connect(mistake)
+            await self.monitor.flush_recording()
+        journal = self.journal
+        other = await self.fleet.open(ClusterConfig("other", parse_addresses("localhost:9"), Credentials()))
+        assert other.monitor is not None
+        assert other.monitor.recording_path not in (None, journal)
+        await self.fleet.close(other)
+
+    @precondition(lambda self: len(self.gateways) == 2)
+    @rule()
+    @step
+    async def start_while_a_node_is_blank(self) -> None:
+        """It responds first, with another name and no peers."""
+        journal, (blank, other) = self.journal, self.servers
+        await self.fleet.end()
+        blank.status = _Cluster(["default", "unused"], term=2).status(0) | {"peers": []}
+        await other.stop()
+        self.fleet = Fleet(self.watch, Mock())
+        await self.connect()
+        await until(lambda: "default" in self.monitor.state.members)
+        other.is_running = True
+        self.monitor.reconnect_now()
+        await until(lambda: self.cluster.leader in self.monitor.state.members)
+        assert self.journal == journal
+        blank.status = self.cluster.status(0)
+
+    @rule(table=st.sampled_from(["chunk", "event", "checkpoint"]))
+    @step
+    async def damage_a_page(self, table: str) -> None:
+        journal = self.journal
+        await self.fleet.end()
+        zero_page(journal, table)
+        self.cluster.sent, self.cluster.changes, self.cluster.seen = {}, {}, set()
+        self.fleet = Fleet(self.watch, Mock())
+        await self.connect()
+        await until(lambda: (status := self.monitor.recording) and status.set_aside and status.is_recording)
+
+    @rule()
+    @step
+    async def sleep_with_a_wrong_date(self) -> None:
+        """Another cluster is open for a moment, with a clock that is a year ahead, and the laptop sleeps for 2 h."""
+        await self.fleet.end()
+        started_ns = self.now_ns() + round(365 * DAY_S * NS)
+        config, path = ClusterConfig("other", parse_addresses("other:1"), Credentials()), self.folder / "other.journal"
+        appender = JournalAppender(path, describe_run(config, started_ns))
+        await appender.open()
+        monitor = Monitor(config, now_ns=lambda: started_ns, rng=Random(1), appender=appender)
+        monitor.apply(tick(started_ns), tick(woke_ns := started_ns + 2 * 3_600 * NS))
+        await monitor.close_recording()
+        apply_retention(self.folder, woke_ns, 30 * DAY_S)
+        remove(path)
+        self.fleet = Fleet(self.watch, Mock())
+        await self.connect()
+
     # Their parts
 
     @property
@@ -222,8 +287,9 @@ class _Week(RuleBasedStateMachine):
         asked = (self.servers[gateway].subscriptions for gateway in self.gateways)
         return all((not own or own[-1][1]["snapshot"]) is is_on for own in asked)
 
-    async def connect(self) -> None:
+    async def connect(self, mistake: str = "") -> None:
         urls = ",".join(self.servers[gateway].url.replace("127.0.0.1", self.host) for gateway in self.gateways)
+        urls += f",{mistake}" * bool(mistake)
         config = ClusterConfig(self.name or urls, parse_addresses(urls), self.credentials, saved_id=self.name and "id")
         await self.fleet.open(config)
 
@@ -233,8 +299,6 @@ class _Week(RuleBasedStateMachine):
         self.shift_ns += hours * 3_600 * NS
 
     async def change(self, what: set[str]) -> None:
-        if "other cluster" in what:
-            self.cluster, self.other = self.other, self.cluster
         cluster = self.cluster
         cluster.term += "election" in what
         if "member" in what:
@@ -269,7 +333,6 @@ class _Week(RuleBasedStateMachine):
         if cluster.seen and self.deleted_until_ns < cluster.seen_ns:
             cluster.changes |= dict.fromkeys(facts - cluster.seen, begun_ns)
         cluster.seen, cluster.seen_ns = facts, self.now_ns()
-        cluster.gateways.update(self.gateways)
         text = await self.send_messages()
         await until(lambda: any(text in event.observation.text for event in self.monitor.log.events(0)))
         await self.monitor.flush_recording()
@@ -278,7 +341,6 @@ class _Week(RuleBasedStateMachine):
         with JournalReader(self.journal) as reader:
             rows = rows_of(read_timeline(reader))
         assert Counter(self.exported()) == Counter(plain_numbers(row.text) for row in rows)
-        assert not [row.text for row in rows for words in self.other.sent if words in row.text]
         known_since_ns = self.deleted_until_ns and max(self.deleted_until_ns, rows[0].at_ns)
         for words, at_ns in self.cluster.sent.items():
             times = sum(words in row.text for row in rows)

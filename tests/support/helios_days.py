@@ -1,7 +1,9 @@
 """Records hours or days of three nodes that send what the guide says, in virtual time, through a real monitor."""
 
 import random
+import sqlite3
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Final, Literal
 from unittest.mock import patch
@@ -87,3 +89,13 @@ async def record_days(
                 await monitor.flush_recording()
     await monitor.flush_recording()
     assert await monitor.close_recording() == 0
+
+
+def zero_page(journal: Path, table: str) -> None:
+    """Overwrite the first page of a table or an index with zeros, as a failing disk does."""
+    with closing(sqlite3.connect(journal)) as connection:
+        (page,) = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = ?", (table,)).fetchone()
+        (size,) = connection.execute("PRAGMA page_size").fetchone()
+    with journal.open("r+b") as file:
+        file.seek((page - 1) * size)
+        file.write(bytes(size))

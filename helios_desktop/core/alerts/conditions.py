@@ -61,6 +61,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
         state: The state after the tick.
         events: The events of the last tick, which contain the final causes of incidents.
     """
+    if state.mixes_simulation and state.is_simulated:
+        return ConditionReport((), frozenset({"incident", "observer_lost"}), {})
     expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer, state)]
     are_all_lost = len(missing) == len(expected)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, ObserverState
-from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, NodeRestarted
+from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, NodeRestarted, OtherCluster
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import MONITOR, Kind, Observation
@@ -24,7 +24,10 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
     """Return the members, leader and start times in the last state of a monitoring run, to pass to `first_tick`.
 
     If the run never learned the members, return `state.last_seen` from the run before, which can be None.
+    For a simulation it is None, so that a real cluster is never compared with one.
     """
+    if state.is_simulated:
+        return None
     if not state.members:
         return state.last_seen
     pending = state.last_seen or LastSeen(0)
@@ -69,8 +72,16 @@ def compare_with_last_run(
     is_tick, seen, found = observation.kind is Kind.TICK, state.last_seen, list[Event]()
     if is_tick and observation.source == _SOURCE:
         seen = _decode(observation)
-    if seen is None:
+    if seen is None or state.is_simulated:
         return state, tuple(events)
+    if seen.members and state.members and state.members.keys().isdisjoint(seen.members) and not _hides_members(state):
+        # A stray node may have responded first. Otherwise there is nothing to compare.
+        observers = state.observers.values()
+        have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
+        if not (is_tick and (have_all_responded or any(has_waited(state, observer) for observer in observers))):
+            return state, tuple(events)
+        event = inferred("unknown_members", "", OtherCluster(tuple(state.members)), observation, None)
+        return replace(state, last_seen=None), (*events, replace(event, after_ns=seen.at_ns))
     for event in events:
         if isinstance(event.body, LeaderChange) and seen.leader is not None:
             found.append(_first_leader(seen, event, event.body))
@@ -86,8 +97,8 @@ def compare_with_last_run(
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
     """Return the facts that cannot be compared yet, and the events of the others."""
-    found, has_waited = list[Event](), any(_has_waited(state, observer) for observer in state.observers.values())
-    if seen.term and seen.leader is None and (has_waited or (state.term or 0) >= seen.term):
+    found, is_due = list[Event](), any(has_waited(state, observer) for observer in state.observers.values())
+    if seen.term and seen.leader is None and (is_due or (state.term or 0) >= seen.term):
         found += _resets(state, seen, observation)
         seen = replace(seen, term=None)
     if seen.members and (lister := _trusted_lister(state)) is not None:
@@ -103,27 +114,6 @@ def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observati
                 found.append(replace(inferred("node_restarted", node, body, observation, None), after_ns=seen.at_ns))
         seen = replace(seen, started_ns={node: at for node, at in seen.started_ns.items() if node not in started_ns})
     return seen, found
-
-
-def members_of_another_cluster(before: ClusterState, after: ClusterState) -> frozenset[str]:
-    """Detect that the monitored addresses now lead to a different cluster.
-
-    Args:
-        before: An earlier state. Its current and former members count as known.
-        after: A later state, whose current member lists are checked.
-
-    Returns:
-        The member ids listed in `after`, if none of them was known. Otherwise an empty set, also if `before` knew no
-        members or its member list was hidden.
-    """
-    listed = {
-        member.id
-        for observer in after.observers.values()
-        if observer.report.members is not None and not (observer.freshness.is_stale or observer.report.hides_members)
-        for member in observer.report.members.value
-    }
-    known = {*before.members, *before.role_spans, *(before.last_seen.members if before.last_seen else ())}
-    return frozenset(listed if known and known.isdisjoint(listed) and not _hides_members(before) else ())
 
 
 def _decode(observation: Observation) -> LastSeen | None:
@@ -156,12 +146,12 @@ def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
 
 def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> Iterator[Event]:
     """No election lowers the term (Raft paper, figure 2)."""
-    if state.term and seen.term and state.term < seen.term and (index := _commit_index(state)) < seen.commit_index:
-        body = ClusterReset(seen.term, state.term, seen.commit_index, index)
+    if state.term and seen.term and state.term < seen.term:
+        body = ClusterReset(seen.term, state.term, seen.commit_index, _commit_index(state))
         yield replace(inferred("cluster_reset", "", body, observation, None), after_ns=seen.at_ns)
 
 
-def _has_waited(state: ClusterState, observer: ObserverState) -> bool:
+def has_waited(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether the others had time to report since this one did. A partitioned member can be far behind."""
     return state.now_ns - (observer.freshness.steady_ns or state.now_ns) >= observer.capabilities.status_period_ns
 
@@ -170,7 +160,7 @@ def _trusted_lister(state: ClusterState) -> ObserverState | None:
     """Return the leader's observer, or another one once the leader had time to report: its list may lag behind."""
     if state.members and not _hides_members(state):
         for observer in state.observers.values():
-            is_trusted = observer.node == state.health.leader or _has_waited(state, observer)
+            is_trusted = observer.node == state.health.leader or has_waited(state, observer)
             if is_trusted and observer.report.members is not None:
                 return observer
     return None

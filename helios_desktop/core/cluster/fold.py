@@ -4,17 +4,17 @@ Whatever its source, an observation passes these stages, in this order:
 
 1. read it into the report of its member              the `Reader` of its source
 2. limit its lists, and make its names safe           `ingest/limits.py`
-3. count it, and find gaps in the messages            `ingest/connection_stats.py`
-4. infer events from what changed in the report       `ingest/inferred_events.py`, `ingest/latency_rises.py`
-5. deduplicate events that were reported twice        `ingest/duplicates.py`
-6. update the one view of the cluster                 `view.py`
-7. find what has changed since the last run           `continuation.py`
+3. ignore it if it is about another cluster           `identity.py`
+4. count it, and find gaps in the messages            `ingest/connection_stats.py`
+5. infer events from what changed in the report       `ingest/inferred_events.py`, `ingest/latency_rises.py`
+6. deduplicate events that were reported twice        `ingest/duplicates.py`
+7. update the one view of the cluster                 `view.py`
+8. find what has changed since the last run           `continuation.py`
 
 The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
 observation raises an exception. A part of the state that did not change stays the same object.
 """
 
-from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
@@ -23,6 +23,7 @@ from helios_desktop.core.cluster import view
 from helios_desktop.core.cluster.continuation import compare_with_last_run
 from helios_desktop.core.cluster.health.lateness import has_slept, track_lateness
 from helios_desktop.core.cluster.health.members import after_peer_change
+from helios_desktop.core.cluster.identity import check_cluster
 from helios_desktop.core.cluster.ingest import inferred_events
 from helios_desktop.core.cluster.ingest.connection_stats import (
     apply_reading,
@@ -44,7 +45,7 @@ from helios_desktop.core.model.event import ConnectionEvent, Event
 from helios_desktop.core.model.event_types import PUSHED
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange
+from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 from helios_desktop.core.model.observation import (
     CONNECTED,
     FAILED,
@@ -58,7 +59,7 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_change,
 )
-from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
+from helios_desktop.core.model.report import MemberReport, safe_name
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.readers import READERS
 
@@ -81,8 +82,13 @@ class _Update(NamedTuple):
 
     @property
     def message(self) -> DecodedFrame | None:
-        """The message that the server pushed; None if there is none, or if it arrived before."""
-        return None if self.reading.is_repeated else self.reading.frame
+        """The message that the server pushed; None if there is none, or if it arrived before.
+
+        Nor does it count if our gateway only says that it cannot resume, as after each restart: the gap shows that.
+        """
+        frame = self.reading.frame
+        is_reply = self.reading.is_resumed is False and frame is not None and type(frame.body) is ServerError
+        return None if is_reply or self.reading.is_repeated else frame
 
     @property
     def has_new_status(self) -> bool:
@@ -117,6 +123,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
 
     reading = _read(state, before, observation)
     reading = limit_reading(before.report, reading)
+    state, before, reading, doubts = check_cluster(state, before, reading, observation)
     update = _count(state, before, reading, change, observation)
     update, rises = _find_rises(update)
     state, gap_events = _find_gaps(update)
@@ -124,7 +131,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     received, completed, missing = _deduplicate(update)
     state, view_events = compare_with_last_run(*_update_view(state, update), observation)
 
-    events = [*received, *gap_events, *inferred, *rises, *completed, *view_events]
+    events = [*doubts, *received, *gap_events, *inferred, *rises, *completed, *view_events]
     return _remember(state, _timed(state, events), before.name, missing)
 
 
@@ -148,12 +155,7 @@ def _count(
     observation: Observation,
 ) -> _Update:
     """Apply the reading to its observer, and count it there."""
-    if reading.ended_simulation:
-        state, before = _reset_simulation(state), _without_report(before)
-    reading, other_cluster = _check_cluster(state, before, reading, observation)
     after = apply_reading(before, reading, observation)
-    if other_cluster is not before.other_cluster:
-        after = replace(after, other_cluster=other_cluster)
     if before.report.status is not None and after.node not in (None, before.node) and after.capabilities.has_topics:
         after = replace(
             after, is_balanced=True, commit_sample=None, counter_samples={}, interval_means={}, latency_levels={}
@@ -263,28 +265,6 @@ def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:
     return replace(
         known or ObserverState(name), source=source, capabilities=reader.capabilities, memory=reader.memory()
     )
-
-
-def _check_cluster(
-    state: ClusterState, before: ObserverState, reading: Reading[Any], observation: Observation
-) -> tuple[Reading[Any], Sourced[str] | None]:
-    """Drop the report of a server that belongs to another cluster than those that responded before it.
-
-    Also returns `ObserverState.other_cluster`.
-    """
-    cluster_id, known = reading.report.cluster_id, before.other_cluster
-    if cluster_id:
-        others = {
-            observer.report.cluster_id
-            for observer in state.observers.values()
-            if observer.name != before.name and observer.report.cluster_id
-            if not observer.freshness.is_stale
-            or (observer.report.status is None and observer.connection.phase in CONNECTED)
-        }
-        known = None if not others or cluster_id in others else known or Sourced(cluster_id, observation)
-    if known is None:
-        return reading, None
-    return replace(reading, report=MemberReport() if before.other_cluster is None else before.report), known
 
 
 def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
@@ -442,19 +422,6 @@ def _is_between_polls(state: ClusterState) -> bool:
         and state.now_ns - (observer.freshness.last_status_ns or 0) < observer.capabilities.status_period_ns
         for observer in state.observers.values()
     )
-
-
-def _reset_simulation(state: ClusterState) -> ClusterState:
-    """Forget the cluster that the demo gateway simulated until it restarted, with all reports about it."""
-    observers = {
-        name: _without_report(observer) if observer.is_simulated else observer
-        for name, observer in state.observers.items()
-    }
-    return view.reset_cluster(replace(state, observers=observers, pending_events=MappingProxyType({})))
-
-
-def _without_report(observer: ObserverState) -> ObserverState:
-    return replace(observer, report=MemberReport(observer.node), freshness=replace(observer.freshness, is_silent=False))
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

@@ -535,6 +535,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         health: The view, as of the last tick or the last change of a role. `assess` also checks its age.
         term: The highest term that any member has reported; `health.term` is the one to show.
         has_peer_reports: Some server has reported which of its peers respond. Otherwise see `silence.py`.
+        mixes_simulation: A simulation has responded where a real cluster did before, in this run or an earlier one.
         writes: When writes were seen.
         leaderships: The periods with a known leader.
         outages: The periods in which writes were interrupted.
@@ -563,6 +564,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     health: ClusterHealth = ClusterHealth()
     term: int | None = None
     has_peer_reports: bool = False
+    mixes_simulation: bool = False
     writes: WriteHistory = WriteHistory()
     leaderships: tuple[LeadershipSpan, ...] = ()
     outages: tuple[Outage, ...] = ()
@@ -650,7 +652,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     @property
     def is_simulated(self) -> bool:
         """Whether any server reports that its cluster is simulated."""
-        return any(observer.is_simulated for observer in self.observers.values())
+        return any(observer.is_simulated and not observer.other_cluster for observer in self.observers.values())
 
 
 def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:

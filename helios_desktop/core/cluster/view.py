@@ -37,7 +37,7 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     WriteHistory,
 )
-from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange
+from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, LeaderLost, NodeReach, TermChange
 from helios_desktop.core.model.health import (
     LOST,
     ClusterHealth,
@@ -89,6 +89,9 @@ def after_report(
     if has_status and not after.capabilities.has_hindsight:
         state = suspect_data_loss(state, before, after)
         if has_cluster_term_fallen(state, before, after):
+            indices = (state.writes.highest and state.writes.highest.value, new.status and new.status.value.progress)
+            body = ClusterReset(state.term or 0, new.present_term or 0, indices[0] or 0, indices[1] or 0)
+            events.append(inferred("cluster_reset", "", body, observation, old.last_report))
             state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)

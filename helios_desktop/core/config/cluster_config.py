@@ -53,12 +53,12 @@ class ClusterConfig:
         login_path: A URL path to try before the known login paths; "" for none.
         last_username: Offered when the user signs in, if `credentials` have none.
         saved_id: The ID of the saved cluster, "" for none.
-        earlier_places: The cluster's addresses in its recorded history, normalized like `Address.place`.
+        begins_history: If this saved cluster has no history yet, it does not take over that of its addresses.
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
         jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
         ask: Asks the user for what SSH needs; None if there is no user.
         past: Observations from the demo or from logs, which a monitor applies before it connects; or None.
-        remarks: Sentences for the user about that past, or about the history that is continued.
+        remarks: Sentences for the user about that past.
         is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
         read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
             none. The field is None if the credentials cannot change.
@@ -82,7 +82,7 @@ class ClusterConfig:
     login_path: str = ""
     last_username: str = field(default="", compare=False)
     saved_id: str = ""
-    earlier_places: frozenset[str] = field(default=frozenset(), compare=False)
+    begins_history: bool = field(default=False, compare=False)
     metrics_port: int = 0
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)

@@ -1,15 +1,18 @@
 """Decides which recorded data is too old, although the clock may be wrong now, or may have been wrong before.
 
 The length of a recorded span comes from a monotonic clock, so it is right even if its date is not. A date counts only
-after an hour was recorded that agrees with it. That hour can consist of many short runs.
+after an hour was recorded that agrees with it. That hour can consist of many short runs, but not of sleep.
 """
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.timestamps import NS
 
 CONFIRMATION_NS: Final = 3_600 * NS
+_NOTICED_NS: Final = 5 * NS
+"""A sleep is recorded with the next tick, which need not be the first observation after it."""
 
 
 class RunPart(NamedTuple):
@@ -29,6 +32,16 @@ class RunPart(NamedTuple):
     def length_ns(self) -> int:
         """The duration of this part of the run, in nanoseconds."""
         return max(0, self.end_ns - self.begin_ns)
+
+
+def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[int]) -> list[RunPart]:
+    """Return the spans, each beginning after the last sleep in it. `wake_times_ns` are sorted epoch nanoseconds."""
+    found = []
+    for span in spans:
+        count = bisect_right(wake_times_ns, span.end_ns + _NOTICED_NS)
+        woke_ns = min(wake_times_ns[count - 1], span.end_ns) if count else span.begin_ns
+        found.append(span._replace(begin_ns=max(span.begin_ns, woke_ns)))
+    return found
 
 
 def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:

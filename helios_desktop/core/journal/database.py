@@ -1,7 +1,7 @@
 """Opens journals and recordings with SQLite, and limits what a statement on a hostile file can cost."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -11,6 +11,7 @@ import msgspec
 from helios_desktop.core.journal import schema
 from helios_desktop.core.journal.chunk import HEADER_COLUMNS, MAX_LINES, MIN_LINE_BYTES
 from helios_desktop.core.journal.errors import (
+    FAILURES,
     PRIMARY_CODE,
     DamagedError,
     SeparateWalError,
@@ -189,6 +190,30 @@ def open_to_read(path: Path) -> GuardedConnection:
         connection.close()
         raise
     return connection
+
+
+def salvage_meta(path: Path) -> dict[str, object]:
+    """Return the table `meta` of a file that `open_to_read` refuses, without its log; nothing if that fails too."""
+    uri = f"{sqlite_uri(path.resolve())}?mode=ro&immutable=1"
+    with suppress(*FAILURES, UnicodeDecodeError), closing(_connect_guarded(uri)) as connection:
+        connection.guard(path)
+        return dict(connection.execute("SELECT key, value FROM meta LIMIT 100"))
+    return {}
+
+
+def check_pages(connection: sqlite3.Connection, is_ending: Callable[[], bool]) -> None:
+    """Read the whole file, until `is_ending`. Raises `DamagedError` if a page is damaged, and `sqlite3.Error`."""
+    connection.set_progress_handler(is_ending, _CHECK_STEPS // 10)
+    try:
+        (found,) = connection.execute("PRAGMA quick_check(1)").fetchone()
+    except sqlite3.OperationalError as error:
+        if getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_INTERRUPT:
+            return
+        raise
+    finally:
+        connection.set_progress_handler(None, 0)
+    if found != "ok":
+        raise DamagedError(str(found))
 
 
 def _check_small_tables(connection: sqlite3.Connection) -> None:

@@ -50,6 +50,19 @@ _DAMAGE: Final = frozenset(
 """SQLite reports the last two for a file that contains an impossible size."""
 
 
+_REASONS: Final = {
+    sqlite3.SQLITE_FULL: "disk full",
+    sqlite3.SQLITE_IOERR_SHMSIZE: "disk full",  # even a reader needs a small file beside a journal
+    sqlite3.SQLITE_READONLY: "the disk is read-only",
+    sqlite3.SQLITE_CANTOPEN: "the file cannot be opened",
+    **dict.fromkeys((sqlite3.SQLITE_PERM, sqlite3.SQLITE_AUTH), "permission denied"),
+    **dict.fromkeys((sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED), "another program has locked the file"),
+    sqlite3.SQLITE_IOERR_WRITE: "write error: the disk is failing, or a quota is exceeded",
+    sqlite3.SQLITE_IOERR: "disk error",
+}
+"""By extended or primary result code."""
+
+
 class DamagedError(Exception):
     """The file is damaged. The message is a clause without the file's name, such as "a table is missing"."""
 
@@ -115,24 +128,7 @@ def reason_of(error: Failure) -> str:
         return str(error.strerror)
     if isinstance(error, OSError):
         return _errno_reason(error)
-    match _code(error):
-        case sqlite3.SQLITE_FULL:
-            return "disk full"
-        case sqlite3.SQLITE_READONLY:
-            return "the disk is read-only"
-        case sqlite3.SQLITE_CANTOPEN:
-            return "the file cannot be opened"
-        case sqlite3.SQLITE_PERM | sqlite3.SQLITE_AUTH:
-            return "permission denied"
-        case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
-            return "another program has locked the file"
-        case sqlite3.SQLITE_IOERR if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_IOERR_WRITE:
-            # SQLite reports an exceeded quota and a broken disk in the same way.
-            return "write error: the disk is failing, or a quota is exceeded"
-        case sqlite3.SQLITE_IOERR:
-            return "disk error"
-        case _:
-            return str(error)
+    return _REASONS.get(getattr(error, "sqlite_errorcode", 0)) or _REASONS.get(_code(error) or 0) or str(error)
 
 
 def _code(error: Failure) -> int | None:

@@ -125,7 +125,7 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
     elif isinstance(error, PermissionError):
         message = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
     else:
-        message = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected, then try again."
+        message = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected and has free space."
     return RecordingError(message)
 
 

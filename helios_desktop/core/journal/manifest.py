@@ -11,17 +11,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.journal.reader import JournalReader, RunRow
-from helios_desktop.core.journal.schema import VERSION
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES, VERSION
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
 
 MANIFEST: Final = "manifest"
 """The manifest's key in `meta`. A journal has no manifest, because it grows."""
-
-OWNER: Final = "owner"
-PLACES: Final = "places"
-"""The keys in `meta` by which a cluster finds its journal (`histories.py`). A recording does not have them."""
 
 BETWEEN_RUNS: Final = "not recording"
 """The reason of a gap between two runs. Programs read it, so it never changes."""
@@ -134,7 +130,7 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
     Returns:
         All entries, such as "cluster", "environment" and "sources", except "manifest", "owner" and "places".
     """
-    return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES}}
+    return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES, CLOCK_DIFFERS}}
 
 
 def decode_manifest(stored: str) -> Manifest | None:

@@ -19,9 +19,10 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.journal.age import RunPart, count_expired
-from helios_desktop.core.journal.database import check_cancelled, open_journal
+from helios_desktop.core.journal.age import RunPart, count_expired, without_sleep
+from helios_desktop.core.journal.database import check_cancelled, open_journal, select_integers
 from helios_desktop.core.journal.errors import LowDiskSpaceError
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS
 from helios_desktop.core.journal.writer import delete_chunks
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.timestamps import NS
@@ -47,6 +48,7 @@ _BOUNDARIES: Final = (
     "UNION ALL SELECT first_seq - 1, started_ns, first_event, id, 0 FROM run ORDER BY 1, 4, 5)"
 )
 _NOTES: Final = "SELECT json_group_array(json_array(at_ns, coalesce(until_ns, at_ns), coalesce(event, -1))) FROM note"
+_IS_SET: Final = "SELECT 1 FROM meta WHERE key = ? AND value != ''"
 _Boundary = tuple[int, int, int, int, int]
 """A checkpoint or the start of a run: `seq`, time, next event, whether it is a checkpoint, and the run."""
 _Note = tuple[int, int, int]
@@ -178,7 +180,8 @@ class Retention:
         if not oldest:
             return None
         expired = segments[: count_expired(_read_spans(connection, segments), self._now_ns(), limits.age_s)]
-        if too_old := [segment for segment in expired if not segment.has_note][:count]:
+        too_old = [segment for segment in expired if not segment.has_note][:count]
+        if too_old and not connection.execute(_IS_SET, (CLOCK_DIFFERS,)).fetchone():
             return too_old, f"it is older than keep_days ({limits.age_s / DAY_S:g})"
         if _used_bytes(connection) > limits.size_bytes:
             return oldest, f"the file is larger than largest_gb ({limits.size_bytes / GIB:g})"
@@ -321,7 +324,14 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
     last = connection.execute(
         "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
     ).fetchone()
-    return [*spans, RunPart(begin_ns, begin_ns if last is None else last[0])]
+    spans.append(RunPart(begin_ns, begin_ns if last is None else last[0]))
+    return without_sleep(spans, read_wake_times(connection))
+
+
+def read_wake_times(connection: sqlite3.Connection) -> list[int]:
+    """Return the times in a journal at which this machine woke from sleep, sorted, in epoch nanoseconds."""
+    rows = select_integers(connection, "SELECT at_ns FROM event WHERE type = 'monitor_suspended'", 1)
+    return sorted(at_ns for (at_ns,) in rows)
 
 
 def _delete_segment(connection: sqlite3.Connection, segment: Segment) -> None:

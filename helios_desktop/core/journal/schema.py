@@ -29,6 +29,11 @@ from helios_desktop.core.journal.errors import (
 APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
 VERSION: Final = 4
+OWNER: Final = "owner"
+PLACES: Final = "places"
+"""The keys in `meta` by which a cluster finds its journal (`histories.py`). A recording does not have them."""
+CLOCK_DIFFERS: Final = "clock_differs"
+"""This key is not empty if the servers' time last differed from ours by more than a day."""
 
 HAS_OTHER_CHARACTERS: Final = (
     "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"

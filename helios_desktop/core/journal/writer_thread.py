@@ -16,7 +16,7 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.database import check_pages, open_journal, open_to_read
 from helios_desktop.core.journal.errors import (
     FAILURES,
     AlreadyRecordingError,
@@ -328,6 +328,7 @@ class WriterThread:
             opened(how)
             if how is Opening.BUSY:
                 return
+            self._check_pages()
             while not self._is_ending.is_set():
                 if self._queue.wait(0.0 if self._is_retention_due() else IDLE_S):
                     self._is_ending.wait(max(0.0, self._queue.waiting_since + self.interval_s - time.monotonic()))
@@ -357,6 +358,16 @@ class WriterThread:
             self._is_opened = True
         return Opening.FAILED if self.status.problem else Opening.RECORDING
 
+    def _check_pages(self) -> None:
+        """Set a damaged journal aside before anything is added to it. That takes too long for the start to wait."""
+        try:
+            if self._connection is not None:
+                check_pages(self._connection, self._is_ending.is_set)
+        except FAILURES as error:
+            self._fail(error)
+            if is_damage(error):
+                self._started_ns = None
+
     def _open(self) -> None:
         """Open the file, and begin or continue a run. A file that cannot be used is renamed, and replaced."""
         if not self._lock.acquire():
@@ -372,6 +383,8 @@ class WriterThread:
 
     def _begin_run(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
+        if self._started_ns is None:
+            open_to_read(self._path).close()  # a reader checks more, and what it refuses could never be exported
         writer = Writer(connection)
         if not self._is_opened:
             self.first_event = max(self.first_event, writer.last_event + 1)

@@ -15,6 +15,7 @@ from helios_desktop.core.model.event import (
     one_line,
     summary,
 )
+from helios_desktop.core.model.event_types import OTHER_CLUSTER
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
 from helios_desktop.core.model.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_desktop.core.model.sentences import as_sentence
@@ -117,7 +118,7 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
 
 def subject_of(event: Event) -> str:
     """Return the node that an event is about, otherwise the server that reported it."""
-    if event.type in ("term_change", "subscription", "monitor_suspended", "cluster_reset"):
+    if event.type in ("term_change", "subscription", "monitor_suspended", *OTHER_CLUSTER):
         return event.node  # it does not matter whose message showed these
     return event.node or event.observer
 

@@ -16,7 +16,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import members_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 from helios_desktop.core.model.topics import Topic
 
@@ -277,7 +277,7 @@ class NodeCrashed(Struct, frozen=True, gc=False):
 
 
 class ClusterReset(Struct, frozen=True, gc=False):
-    """`cluster_reset`: the members have the names of the last run, but a lower term and a lower commit index."""
+    """`cluster_reset`: the members have the same names as before, but a lower term."""
 
     old_term: int
     new_term: int
@@ -285,15 +285,31 @@ class ClusterReset(Struct, frozen=True, gc=False):
     new_commit_index: int
 
     def summary(self, _event_type: str) -> str:
-        """Return a warning that the cluster may have been replaced or restored, with both terms and commit indices."""
-        return (
-            f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}, "
-            f"and the commit index from {self.old_commit_index} to {self.new_commit_index}"
-        )
+        """Return a warning that the cluster may have been replaced or restored, with the figures that fell."""
+        text = f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}"
+        indices = f", and the commit index from {self.old_commit_index} to {self.new_commit_index}"
+        return text + indices * (self.new_commit_index < self.old_commit_index)
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `old_term`, `new_term`, `old_commit_index` and `new_commit_index`."""
         return msgspec.structs.asdict(self)
+
+
+class OtherCluster(Struct, frozen=True, gc=False):
+    """`unknown_members` and `simulation_began`: the addresses no longer lead to the known members."""
+
+    members: tuple[str, ...] = ()
+    is_simulated: bool = False
+
+    def summary(self, _event_type: str) -> str:
+        """Return a warning with the new members, or that they are simulated."""
+        if self.is_simulated:
+            return "a demo server responds in place of the cluster: its messages are simulated, and raise no alert"
+        return f"this may be another cluster: it has {members_text(sorted_names(self.members))}, and no known member"
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `members`, which is empty for a simulation."""
+        return {"members": list(self.members)}
 
 
 class LatencyRise(Struct, frozen=True, gc=False):
@@ -365,6 +381,7 @@ Fact = (
     | NodeRestarted
     | NodeCrashed
     | ClusterReset
+    | OtherCluster
     | LatencyRise
     | Incident
     | MonitorSuspended

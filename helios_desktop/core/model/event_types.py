@@ -26,6 +26,9 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.topics import Topic
 
+OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
+"""The events that say that the addresses may lead to another cluster than before."""
+
 
 class Severity(IntEnum):
     """How much attention a type of event needs, in ascending order."""
@@ -365,6 +368,18 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "It was set up again or restored from a backup, or the address now leads to another cluster. "
         "Check where the address leads: the rows before {at} may be about another cluster.",
         synonyms="restored replaced",
+    ),
+    "unknown_members": EventType(
+        Severity.WARNING,
+        "The servers list none of the members that they listed before. Check where the address leads, for example "
+        "through a tunnel: the rows before {at} may be about another cluster.",
+        synonyms="other different replaced",
+    ),
+    "simulation_began": EventType(
+        Severity.WARNING,
+        "A demo server responds at an address of a real cluster. Until it is stopped, or this history has a gap, the "
+        "rows from {at} on are about its simulation. Check where the address leads.",
+        synonyms="demo",
     ),
     "monitor_suspended": EventType(
         Severity.WARNING,

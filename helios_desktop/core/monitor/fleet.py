@@ -54,8 +54,8 @@ class OpenCluster:
 
     @property
     def key(self) -> ClusterKey:
-        """The cluster's identity, including the server addresses at which its journal has seen the cluster before."""
-        return key_of(replace(self.config, earlier_places=self.shown_config.earlier_places))
+        """The cluster's identity."""
+        return key_of(self.config)
 
     @property
     def is_running_past(self) -> bool:
@@ -265,7 +265,7 @@ class Fleet:
 
 def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
     """Return how to watch a cluster that is opened again. An address alone takes away no name, gateway or login."""
-    wanted = replace(wanted, topics=present.topics, earlier_places=frozenset())
+    wanted = replace(wanted, topics=present.topics)
     if wanted.saved_id:
         return wanted
     added = tuple(address for address in wanted.addresses if address.place not in key_of(present).places)

@@ -1,13 +1,14 @@
-"""Decides which cluster this is, and finds its history. Journals, open clusters and commands use the same rule.
+"""Finds the history of a cluster. Journals, open clusters and commands use the same rule.
 
-The WebSocket guide has no cluster id. Before a connection, `ClusterKey` decides; afterwards, the names of the members
-do. A journal says in its table `meta` whose history it is, so no file is ever renamed.
+Only what the user has chosen counts: the saved cluster, or else the addresses. What a server says never does. A journal
+says in its table `meta` whose history it is, so no file is renamed for this.
 """
 
 import logging
-from collections.abc import Collection, Iterable, Mapping
+import re
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import chain, count
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -15,23 +16,25 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.continuation import last_seen_in
 from helios_desktop.core.cluster.state import LastSeen
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.age import RunPart, estimate_now
+from helios_desktop.core.journal.age import RunPart, estimate_now, without_sleep
+from helios_desktop.core.journal.database import salvage_meta
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import RecordingError, opened
-from helios_desktop.core.journal.manifest import OWNER, PLACES
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
-from helios_desktop.core.journal.retention import delete_before
+from helios_desktop.core.journal.retention import delete_before, read_wake_times
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import run_ends
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 
 _SAVED: Final = "profile-"
+_ADDED_TO_NAME: Final = re.compile(r"(_\d+)?(-(damaged|earlier-format)-\d{8}T\d{6}.*)?$")
 _log = logging.getLogger(__name__)
 
 
 class ClusterKey(NamedTuple):
-    """What identifies a cluster without a connection.
+    """What identifies a cluster.
 
     Attributes:
         owner: An identifier that `key_of` derives from `SavedCluster.id`; "" if the cluster is not saved.
@@ -47,13 +50,8 @@ class ClusterKey(NamedTuple):
 
 
 def key_of(config: ClusterConfig) -> ClusterKey:
-    """Return the key that identifies a cluster without connecting, from its saved ID and its addresses.
-
-    Use `ClusterKey.matches` to check whether two keys mean the same cluster.
-    """
-    places = frozenset(address.place for address in config.addresses)
-    # An address that was removed from a saved cluster may belong to another one by now.
-    return ClusterKey(_owner(config.saved_id), places if config.saved_id else places | config.earlier_places)
+    """Return the key of a cluster, from its saved ID and its addresses."""
+    return ClusterKey(_owner(config.saved_id), frozenset(address.place for address in config.addresses))
 
 
 def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
@@ -81,12 +79,11 @@ class History:
 
     Attributes:
         path: The file.
-        key: The cluster's identity. For an unsaved cluster, it includes every address at which the cluster was seen.
-        about: The journal's table `meta`.
+        key: Whose history it is, with the addresses of its last run. It is empty if that cannot be read.
+        about: The journal's table `meta`, as far as it can be read.
         first_ns: When its oldest observation was received, in epoch nanoseconds; 0 if it has none.
-        last_ns: When its last observation was received; 0 if it has none.
-        is_borrowed: This is an unsaved cluster's journal, chosen because a saved cluster's address now leads to the
-            unsaved cluster. The journal does not adopt the saved cluster's name or id.
+        last_ns: When its last observation was received; 0 if it has none. With an `error`, when it was last written.
+        error: Why it cannot be read, as sentences with its path; "" if it can.
     """
 
     path: Path
@@ -94,67 +91,61 @@ class History:
     about: Mapping[str, str]
     first_ns: int = 0
     last_ns: int = 0
-    is_borrowed: bool = False
+    error: str = ""
 
 
 def list_histories(folder: Path) -> list[History]:
-    """Return the readable journals of a folder, except those of the demo, the latest first. Call it in a thread."""
-    found = []
-    with suppress(OSError):
-        for path in sorted(folder.glob(f"*{SUFFIX}")):
-            if not (path.name.startswith(DEMO) or is_set_aside(path)):
-                with suppress(RecordingError):
-                    found.append(_read_history(path))
-    return sorted(found, key=lambda history: -history.last_ns)
+    """Return all journals of a folder, also unreadable ones, except those of the demo, the latest first. It blocks."""
+    paths = sorted(path for path in folder.glob(f"*{SUFFIX}") if not path.name.startswith(DEMO))
+    return sorted(filter(None, map(_read_history, paths)), key=lambda history: -history.last_ns)
 
 
-def _read_history(path: Path) -> History:
-    with opened(path) as reader:
-        stored: Mapping[str, object] = reader.meta()  # SQLite does not enforce the type of a column
-        about = {key: value for key, value in stored.items() if isinstance(value, str)}
-        span_ns = reader.span_ns() or (0, 0)
-    owner = about.get(OWNER) or (path.stem if path.stem.startswith(_SAVED) else "")
-    places = about[PLACES].splitlines() if PLACES in about else parse_key(about.get("sources", "").split()).places
-    return History(path, ClusterKey(owner, frozenset(places)), about, *span_ns)
+def _read_history(path: Path) -> History | None:
+    stored: Mapping[str, object]  # SQLite does not enforce the type of a column
+    try:
+        with opened(path) as reader:
+            stored, span_ns, error = reader.meta(), reader.span_ns() or (0, 0), ""
+    except RecordingError as failure:
+        try:
+            stored, span_ns, error = salvage_meta(path), (0, path.stat().st_mtime_ns), str(failure)
+        except OSError:
+            return None  # it was just deleted
+    about = {key: value for key, value in stored.items() if isinstance(value, str)}
+    owner = about.get(OWNER) or (_ADDED_TO_NAME.sub("", path.stem) if path.stem.startswith(_SAVED) else "")
+    places = parse_key(about.get("sources", "").split()).places
+    # A recorder's journal has no places, and in 0.5.0 they included all earlier addresses.
+    places = places.intersection(about[PLACES].splitlines()) if PLACES in about else places
+    return History(path, ClusterKey(owner, places), about, *span_ns, error)
 
 
-def find_history(histories: Iterable[History], key: ClusterKey, members: Collection[str] = ()) -> History | None:
-    """Return the latest history of a cluster; None if it has none.
+def find_history(histories: Iterable[History], key: ClusterKey) -> History | None:
+    """Return the history that a cluster continues, of those from `list_histories`; None if it has none.
 
-    For a saved cluster, a history that belongs to it wins over one that only has its addresses.
-
-    Args:
-        histories: From `list_histories`.
-        key: The cluster.
-        members: If given, the history must share a member with them. That reads the journals.
+    That is the latest one that matches. For a saved cluster, its own wins over one that only has its addresses.
     """
-    matching = (history for history in histories if history.key.matches(key))
-    for history in sorted(matching, key=lambda history: bool(key.owner) and not history.key.owner):
-        if not members or any(node in members for node in (read_last_seen(history.path) or LastSeen(0)).members):
-            return history
-    return None
+    matching = (history for history in histories if history.key.matches(key) and not is_set_aside(history.path))
+    return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
 
 
-def choose_history(key: ClusterKey, default: Path, members: Collection[str] = ()) -> History:
+def choose_history(key: ClusterKey, default: Path) -> History:
     """Return the history to continue, or else a new one. This reads journals, but creates no file.
 
     Args:
         key: The cluster.
         default: The path for a new journal, in the folder that is searched. If another history has this path, a number
             is added to the name.
-        members: If not empty, an existing history must have one of these members.
     """
     histories = list_histories(default.parent)
-    if (found := find_history(histories, key, members)) is not None:
-        has_own = bool(key.owner) and any(history.key.owner == key.owner for history in histories)
-        return replace(found, is_borrowed=has_own and not found.key.owner)
-    taken = {history.path for history in histories}
+    if (found := find_history(histories, key)) is not None:
+        return found
+    # If a file says nothing about its cluster any more, its name does. The writer sets it aside, and tells the user.
+    taken = {history.path for history in histories if any(history.key) or not history.error}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
     return History(next(path for path in paths if path not in taken), key, {})
 
 
 def read_last_seen(path: Path) -> LastSeen | None:
-    """Return what a journal last knew about its cluster; None if it knows nothing, or cannot be read."""
+    """Return what a journal last knew about its real cluster; None if it knows nothing, or cannot be read."""
     with suppress(RecordingError), opened(path) as reader:
         return next(filter(None, map(last_seen_in, run_ends(reader, reversed(reader.runs())))), None)
     return None
@@ -163,21 +154,25 @@ def read_last_seen(path: Path) -> LastSeen | None:
 def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
     """Delete old data from the histories that are not being recorded. Call this in a thread.
 
-    The system's clock may be wrong, so a jump forward counts only after an hour was recorded with the new date.
-
-    A journal that cannot be changed is logged and skipped.
+    The system's clock may be wrong. So a date counts only after an hour was recorded with it, and not while servers
+    disagree with it. A journal that cannot be changed is logged and skipped.
 
     Args:
         folder: The folder of the journals.
         now_ns: The current time, in epoch nanoseconds.
         age_s: The age above which data is deleted.
     """
-    histories, spans = list_histories(folder), list[RunPart]()
+    histories = [history for history in list_histories(folder) if not (history.error or is_set_aside(history.path))]
+    spans = list[RunPart]()
     for history in histories:
-        with suppress(RecordingError), opened(history.path) as reader:
-            spans += (RunPart(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks())
+        if not history.about.get(CLOCK_DIFFERS):
+            with suppress(RecordingError), opened(history.path) as reader:
+                chunks = [RunPart(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks()]
+                spans += without_sleep(chunks, read_wake_times(reader.connection))
+        elif abs(now_ns - history.last_ns) < age_s * NS:
+            return
     limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS
-    for history in histories:
+    for history in histories if spans else ():
         if history.key.places and 0 < history.first_ns < limit_ns:
             try:
                 delete_before(history.path, limit_ns)

@@ -262,6 +262,7 @@ class MemberSessions:
             topics=self._owner.config.topics,
             epoch=0 if before is None else before.connection.epoch,
             refused=self._refused,
+            cluster=self._owner.config.saved_id or self._owner.config.address.name,
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
             may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),

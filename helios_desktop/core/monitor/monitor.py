@@ -33,7 +33,8 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.event import Event, RecordedObservation
+from helios_desktop.core.model.event_types import OTHER_CLUSTER
 from helios_desktop.core.model.observation import (
     MAX_SLOWDOWN,
     ConnectionChange,
@@ -104,6 +105,7 @@ class Monitor:
             cluster.
         clock: Converts the steady time to the time that is shown and recorded.
         pace: How often its sessions poll.
+        doubt: The latest event that says that this may be another cluster; None if there was none.
         feed: Where its observations come from. The feeds replace each other.
     """
 
@@ -121,10 +123,8 @@ class Monitor:
         last_seen: LastSeen | None = None,
     ) -> None:
         """Prepare a monitor; `run` connects."""
-        self.is_another_cluster: Callable[[ClusterState, ClusterState], bool] = lambda _before, _after: False
-        """Is asked with the state before and after new reports. If true, nothing is recorded or passed on any more."""
+        self.doubt: Event | None = None
         self._last_seen = last_seen if config.past is None else None
-        self._has_ended = False
         self.config = config
         self.pace = Pace(config.slowdown, rng.random())
         self.clock = Clock(now_ns, wall_ns or now_ns)
@@ -403,12 +403,10 @@ class Monitor:
 
         An exception from recording or from a listener is passed to `fail`.
         """
-        if not observations or self._has_ended:
+        if not observations:
             return
         projection, before = self._projection, self.state
         applied = self._fold(observations)
-        if self._ends_at(before, self.state):
-            return
         self._sessions.spend(applied)
         try:
             if self._journal is not None and not self.feed.is_cut_off:
@@ -418,19 +416,16 @@ class Monitor:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
             self.fail(error)
-        for event in (event for recorded in applied for event in recorded.events if event.type == "node_reachable"):
-            self._sessions.reconnect_to(event.node)
+        for event in (event for recorded in applied for event in recorded.events):
+            if event.type == "node_reachable":
+                self._sessions.reconnect_to(event.node)
+            self.doubt = event if event.type in OTHER_CLUSTER else self.doubt
         if self.config.keeps_recent_only and any(observation.kind is Kind.TICK for observation in observations):
             self._drop_old_samples()
         if before.nodes is not projection.state.nodes:
             self._sessions.follow_members()
         if self._known is not None:
             self._sessions.recall_members(self._known, observations)
-
-    def _ends_at(self, before: ClusterState, after: ClusterState) -> bool:
-        if self.is_another_cluster(before, after):
-            self._has_ended, self._journal, self._projection.state = True, None, before
-        return self._has_ended
 
     def _drop_old_samples(self) -> None:
         """Keep the recent samples of the graphs, and those that the next checkpoint has to record."""
@@ -446,8 +441,6 @@ class Monitor:
 
         If the monitor has `fetch_history`, the journal gets a gap before that run for `fetch_missing_history` to fill.
         """
-        if self._ends_at(self.state, state):
-            return
         if self._history_fetcher is None:
             self.replace_projection(state, series, self.state.now_ns)
         else:

@@ -12,19 +12,16 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.continuation import members_of_another_cluster
-from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import EarlierFormatError
 from helios_desktop.core.journal.files import RecordingError, opened
-from helios_desktop.core.journal.manifest import OWNER, PLACES
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
-from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.histories import History, choose_history, key_of, read_last_seen
@@ -32,7 +29,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
-from helios_desktop.core.system.tasks import in_background, run_until_first_end
+from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
@@ -75,8 +72,7 @@ async def watch(
         config: The cluster.
         folder: The folder of the journals. An existing history of the cluster is continued.
         now_ns: Returns the system's time in epoch nanoseconds.
-        on_monitor: Is called with each new monitor: at the start, when another process releases the journal, and when
-            the addresses lead to another cluster.
+        on_monitor: Is called with each new monitor: at the start, and when another process releases the journal.
         on_message: Is called with a sentence for the user if another process is recording the cluster.
         limits: Returns the current retention limits. The writer's thread calls it.
         refused: The refused passwords that all monitors of the program share; None not to share them.
@@ -84,15 +80,13 @@ async def watch(
     refused = refused or RefusedPasswords()
     if _is_own_demo(config):
         await in_thread(partial(remove_old_demos, folder))
-    members: frozenset[str] = frozenset()
     while True:
-        history = await in_thread(partial(_history_of, config, journal_of(config, folder, now_ns()), members))
+        history = await in_thread(partial(_history_of, config, journal_of(config, folder, now_ns())))
         seen = await in_thread(partial(read_last_seen, history.path))
         steady_ns = make_clock(now_ns)
-        remarks = _another_cluster_text(members, is_known=seen is not None) if members else config.remarks
         make_monitor = partial(
             Monitor,
-            replace(config, earlier_places=history.key.places, remarks=remarks),
+            config,
             now_ns=steady_ns,
             rng=random.SystemRandom(),
             wall_ns=now_ns,
@@ -100,11 +94,8 @@ async def watch(
             fetch_history=fetch_history,
             folder=folder,
         )
-        run = describe_run(config, steady_ns())
-        # Only the members show that this is its history. Until they are known, the history keeps its description.
-        about = _describe(config, history) if seen is None or key_of(config) == history.key else history.about
-        about = {**about, "remarks": run.about["remarks"]}
-        appender = JournalAppender(history.path, replace(run, about=about), limits=limits)
+        run = replace(describe_run(config, steady_ns()), about=_describe(config, history))
+        appender = JournalAppender(history.path, run, limits=limits)
         try:
             if await appender.open() is Opening.BUSY:
                 monitor = make_monitor()
@@ -117,71 +108,56 @@ async def watch(
             else:
                 monitor = make_monitor(appender=appender, last_seen=seen)
                 _keep_described(monitor, appender, history)
-                members = await _record(monitor, on_monitor, is_retry=bool(members))
+                await _record(monitor, on_monitor)
         finally:
             await appender.close()
-        config = replace(monitor.config, past=None, remarks=(), earlier_places=frozenset())
+        config = replace(monitor.config, past=None, remarks=())
 
 
-async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None], *, is_retry: bool) -> frozenset[str]:
-    """Run a monitor until its addresses lead to another cluster, and return the members of that."""
-    found: asyncio.Future[frozenset[str]] = asyncio.get_running_loop().create_future()
-
-    def is_another_cluster(before: ClusterState, after: ClusterState) -> bool:
-        # If the addresses lead to two clusters at once, a second check of the first status could go on forever.
-        if found.done() or (is_retry and not before.members):
-            return False
-        if members := members_of_another_cluster(before, after):
-            found.set_result(members)
-        return bool(members)
-
-    if not _has_fixed_journal(monitor.config):
-        monitor.is_another_cluster = is_another_cluster
+async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> None:
     try:
         await monitor.run_past()
         on_monitor(monitor)
-        await run_until_first_end(monitor.run(), asyncio.wait_for(found, None))
+        await monitor.run()
     finally:
         await monitor.close_recording()
-    return found.result()
 
 
-def _another_cluster_text(members: frozenset[str], *, is_known: bool) -> tuple[str, str]:
-    own = "Its own history continues." if is_known else "A new history begins."
-    return (
-        f"This is another cluster than last time: it has {members_text(sorted_names(members))}.",
-        f"{own} The other history is on the start page, and continues when its cluster is back.",
-    )
-
-
-def _has_fixed_journal(config: ClusterConfig) -> bool:
-    """Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree."""
-    return _is_own_demo(config) or config.is_unattended
-
-
-def _history_of(config: ClusterConfig, default: Path, members: frozenset[str]) -> History:
+def _history_of(config: ClusterConfig, default: Path) -> History:
     key = key_of(config)
-    return History(default, key, {}) if _has_fixed_journal(config) else choose_history(key, default, members)
+    # Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree.
+    if _is_own_demo(config) or config.is_unattended:
+        return History(default, key, {})
+    return choose_history(key._replace(places=frozenset()) if config.begins_history else key, default)
 
 
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
-    key = key_of(config)
-    if history.is_borrowed or (history.key.owner and not key.owner):
-        return dict(history.about)
+    key, remarks = key_of(config), {"remarks": "\n".join(config.remarks)}
+    if history.key.owner and not key.owner:
+        return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS} | remarks
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
     places = () if config.is_unattended and key.owner else key.places
-    return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
+    return _names(config) | remarks | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
 
 
 def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
-    described: ClusterConfig | None = None
+    """Store added addresses, and whether the servers disagree with this machine's date, which retention must know."""
+    config, differed = monitor.config, None
 
-    def describe(_observation: Observation, _events: tuple[Event, ...]) -> None:
-        nonlocal described
-        if monitor.config is not described and monitor.state.members:
-            described = monitor.config
-            appender.describe(_describe(described, history))
+    def describe(observation: Observation, _events: tuple[Event, ...]) -> None:
+        nonlocal config, differed
+        if observation.kind is not Kind.TICK:
+            return
+        if monitor.config is not config:
+            config = monitor.config
+            appender.describe(_describe(config, history))
+        current = (other for other in monitor.state.observers.values() if not other.freshness.is_stale)
+        offsets_ns = (observer.traffic.clock_offset_ns for observer in current if not observer.is_simulated)
+        smallest_ns = min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
+        if smallest_ns is not None and (differs := smallest_ns > DAY_S * NS) != differed:
+            differed = differs
+            appender.describe({CLOCK_DIFFERS: "yes" if differs else ""})
 
     monitor.listen(describe)
 

@@ -65,6 +65,7 @@ class SessionOptions:
         topics: The initial subscription.
         epoch: The number of the last connection of an earlier session with this name, since epochs must be unique.
         refused: The passwords that must not be sent again, shared by all sessions of a program.
+        cluster: The same for the sessions of one cluster, which try a new password one at a time.
         on_members: Is called regularly with the address of each member, if this machine can reach these addresses.
         earlier: The member that had this address at an earlier time. If another server has it now, the session is
             rejected: it sends no password and observes nothing.
@@ -84,6 +85,7 @@ class SessionOptions:
     topics: frozenset[Topic] = ALL_TOPICS
     epoch: int = 0
     refused: RefusedPasswords = field(default_factory=RefusedPasswords)
+    cluster: str = ""
     on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None
     earlier: Identity | None = None
     may_try: Callable[[], bool] = lambda: True

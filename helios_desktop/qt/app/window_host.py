@@ -119,6 +119,8 @@ class WindowHost:
             if config.past is not None and (opened := fleet.find(config)) is not None:
                 await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
+        if config.begins_history and (replaced := self._navigator.cluster) is not None:
+            await fleet.close(replaced)  # it would go on recording the new cluster
         self._navigator.show(await fleet.open(config))
 
     def _ask_if_login_is_required(self, monitor: Monitor) -> None:

@@ -68,6 +68,7 @@ class RecentRecording(Struct, frozen=True):
         first_ns: The time of the oldest data; None until the file was read.
         last_ns: The time of the newest data; None until the file was read.
         size_bytes: The size of the file; 0 until it was read.
+        error: Why a journal cannot be read; "" if it can.
     """
 
     path: Path
@@ -76,6 +77,7 @@ class RecentRecording(Struct, frozen=True):
     first_ns: int | None = None
     last_ns: int | None = None
     size_bytes: int = 0
+    error: str = ""
 
 
 def read_last_state(journal: Path) -> LastKnownState | None:
@@ -101,7 +103,7 @@ def read_last_state(journal: Path) -> LastKnownState | None:
 
 
 def read_histories(folder: Path) -> list[RecentRecording]:
-    """Read the journals in `folder`, and return an entry for each that has data, also of unsaved clusters."""
+    """Return an entry for each journal in `folder` that has data or an error, also of unsaved clusters. It blocks."""
     return [
         RecentRecording(
             history.path,
@@ -110,6 +112,7 @@ def read_histories(folder: Path) -> list[RecentRecording]:
             history.first_ns,
             history.last_ns,
             size_of(history.path),
+            history.error,
         )
         for history in list_histories(folder)
         if history.last_ns
@@ -197,14 +200,17 @@ class SavedClusterRow(RowButton):
             app.focusChanged.connect(self._update)
         self._update()
 
-    def show_last_state(self, last_state: LastKnownState | None, now_ns: int) -> None:
+    def show_last_state(self, last_state: LastKnownState | None, now_ns: int, *, is_unreadable: bool = False) -> None:
         """Show the cluster's last known health and the size of its history. Before this call, neither is shown.
 
         Args:
             last_state: The result of `read_last_state`; None shows that nothing is recorded.
             now_ns: The current time in epoch nanoseconds, up to which the age of the state is counted.
+            is_unreadable: The cluster has a history, but it cannot be read.
         """
-        if last_state is None:
+        if is_unreadable:
+            symbol, state, self._opened = "warning", ("Unknown", ""), ("History cannot be read", "See below")
+        elif last_state is None:
             symbol, state = "question", ("Unknown", "never reached")
             self._opened = "Not opened yet", "Nothing recorded"
         else:
@@ -275,11 +281,11 @@ class RecordingRow(RowButton):
         # The file name of the recording history says nothing to the user.
         is_own = recording.path.suffix == SUFFIX
         self._name = recording.cluster if is_own else recording.path.name
-        self._about = ", ".join(
+        self._about = _short_error(recording) or ", ".join(
             filter(None, ("History" if is_own else recording.cluster, _period(recording, view.times)))
         )
         self.setAccessibleName(f"{self._name}, {self._about}")
-        self.setToolTip(plain_tip(str(recording.path)))
+        self.setToolTip(plain_tip(recording.error or str(recording.path)))
         self._mark, self._texts = Symbol(), (Text("dim"), Text("", MEDIUM), Text("dim"), Text("dim"))
         used, name, about, size = self._texts
         used.setFixedWidth(scaled(112))
@@ -289,7 +295,10 @@ class RecordingRow(RowButton):
 
     def _update(self) -> None:
         theme, lines = self._view.theme, (self._used, self._name, self._about, size_text(self.recording.size_bytes))
-        self._mark.display("document", theme.text_secondary)
+        if self.recording.error:
+            self._mark.display("warning", theme.level_colour(Health.DEGRADED))
+        else:
+            self._mark.display("document", theme.text_secondary)
         for label, line in zip(self._texts, lines, strict=True):
             label.display(line)
 
@@ -301,6 +310,12 @@ def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
     """
     is_today = date_text(at_ns, times) == date_text(now_ns, times)
     return f"today, {minute_text(at_ns, times)}" if is_today else minute_text(at_ns, times, with_day=True)
+
+
+def _short_error(recording: RecentRecording) -> str:
+    """Return the first sentence of the error without the path, which would fill the row."""
+    cause = recording.error.replace(str(recording.path), "this history").partition(". ")[0]
+    return cause[:1].upper() + cause[1:]
 
 
 def _period(recording: RecentRecording, times: TimeStyle) -> str:

@@ -144,6 +144,11 @@ class ConnectController:
         """
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
+    def save_as_new(self, config: ClusterConfig) -> None:
+        """Ask for a name for the addresses of `config`, and show them as a new cluster with an empty history."""
+        reason = "Give this cluster a name of its own. It then begins an empty history."
+        self._start(partial(self._ask_and_connect, unsaved_cluster(config), reason, begins_history=True))
+
     def reconnect(self, cluster: OpenCluster) -> None:
         """Retry a cluster's connection now, or open the cluster again if an error has stopped its monitor.
 
@@ -221,7 +226,12 @@ class ConnectController:
             await self._open(saved_cluster)
 
     async def _ask_and_connect(
-        self, known: SavedCluster | None, reason: str = "", logs: Sequence[Path] | None = None
+        self,
+        known: SavedCluster | None,
+        reason: str = "",
+        logs: Sequence[Path] | None = None,
+        *,
+        begins_history: bool = False,
     ) -> None:
         answer = await self._run_dialog(known, reason, logs=logs)
         while isinstance(answer, tuple):
@@ -238,7 +248,8 @@ class ConnectController:
             unsaved_cluster(answer.config).needs_secret or (known is not None and known.needs_secret)
         ):
             await self._store_secrets(answer.saved_id, answer.config.credentials)
-        await self._host.connect(answer.config)
+        begins_history = begins_history and bool(answer.saved_id)
+        await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
     async def _store_secrets(self, saved_id: str, credentials: Credentials) -> None:
         """Store exactly what was typed, so that an old password is never used beside a new token."""
@@ -385,6 +396,11 @@ class ConnectionActions:
         """Remove the gateway `name`, such as `gw1:8443`, from the shown live cluster and from its saved addresses."""
         if self._view.monitor is not None:
             self._connect_controller.change_gateways(self._view.monitor.config, dropped=name)
+
+    def save_as_new(self) -> None:
+        """Open the Connect dialog to save the addresses of the shown live cluster, if any, as a new cluster."""
+        if self._view.monitor is not None:
+            self._connect_controller.save_as_new(self._view.monitor.config)
 
     def sign_in(self) -> None:
         """Open the Connect dialog for new credentials of the shown live cluster, if any. Return without waiting."""

@@ -14,10 +14,11 @@ from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.schema import is_supported
+from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
-from helios_desktop.core.model.sentences import names_text, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, names_text, sorted_names
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
@@ -50,6 +51,8 @@ class Banner(QFrame):
 
     reconnect_requested = Signal()
     sign_in_requested = Signal()
+    saving_requested = Signal()
+    """The user wants to save the addresses as a new cluster, with an empty history."""
     gateways_added = Signal(str)
     """The user entered the addresses of other gateways of the cluster. The argument is the text as typed."""
     gateway_dropped = Signal(str)
@@ -68,6 +71,7 @@ class Banner(QFrame):
         self._set_aside: Path | None = None
         self._offered_gateway = ""
         self._dismissed: set[str] = set()
+        self._dismissed_doubts: list[Event] = []
         self._signed_out: list[OpenCluster] = []
         self._symbol = QLabel()
         self.label = QLabel()
@@ -78,6 +82,7 @@ class Banner(QFrame):
         self.addresses = QLineEdit()
         self.add = ToolButton("Add", kind="filled")
         self.drop = ToolButton("Drop its address", kind="filled")
+        self.save_as_new = ToolButton("Save as a new cluster…", kind="filled")
         self.copy = ToolButton("Copy details", kind="filled")
         self.open_file = ToolButton("Open", kind="filled")
         self.dismiss = ToolButton("Dismiss", kind="filled")
@@ -87,6 +92,7 @@ class Banner(QFrame):
             self.go_to,
             self.add,
             self.drop,
+            self.save_as_new,
             self.copy,
             self.open_file,
             self.dismiss,
@@ -191,7 +197,7 @@ class Banner(QFrame):
         elif self._signed_out:
             names = names_text([other.shown_config.name for other in self._signed_out])
             self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
-        elif not (self._offer_to_drop() or self._ask_for_gateways()):
+        elif not (self._show_doubt() or self._offer_to_drop() or self._ask_for_gateways()):
             self.hide()
 
     def _show_remarks(self) -> None:
@@ -232,6 +238,15 @@ class Banner(QFrame):
             problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.now_ns)
         )
         self._details = _details(problem, self._view.now_ns)
+
+    def _show_doubt(self) -> bool:
+        """Say that this may be another cluster, and offer it a history of its own."""
+        doubt = None if self._view.monitor is None else self._view.monitor.doubt
+        if doubt is None or doubt in self._dismissed_doubts:
+            return False
+        step = "It is recorded in the same history."
+        self._show(Health.DEGRADED, as_sentence(summary(doubt)), step, self.save_as_new, self.dismiss)
+        return True
 
     def _offer_to_drop(self) -> bool:
         """Offer to drop the address of a node that has left the cluster."""
@@ -284,10 +299,11 @@ class Banner(QFrame):
             self.label.setText(text)
             self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
             self.setAccessibleName(f"{cause} {step}".strip())
-        for button in (self.reconnect, self.sign_in, self.go_to, self.add, self.drop, self.open_file, self.dismiss):
+        for button in (button for button in self._buttons if button is not self.copy):
             button.setVisible(button in offered)
         self.addresses.setVisible(self.add in offered)
-        self.copy.setHidden(not {self.add, self.drop, self.go_to}.isdisjoint(offered) or level is Health.HEALTHY)
+        is_offer = not {self.add, self.drop, self.go_to, self.save_as_new}.isdisjoint(offered)
+        self.copy.setHidden(is_offer or level is Health.HEALTHY)
         self.show()
 
     def _dismiss(self) -> None:
@@ -296,6 +312,8 @@ class Banner(QFrame):
             return
         if not (self.add.isHidden() and self.drop.isHidden()):
             self._dismissed.add(self._offered_gateway)
+        if not self.save_as_new.isHidden() and (monitor := self._view.monitor) is not None and monitor.doubt:
+            self._dismissed_doubts.append(monitor.doubt)
         if not self._notice:
             self._remarks = ()
         self._notice = ""
@@ -309,6 +327,7 @@ class Banner(QFrame):
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)
+        self.save_as_new.clicked.connect(self.saving_requested)
         self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
         for entered in (self.addresses.returnPressed, self.add.clicked):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))

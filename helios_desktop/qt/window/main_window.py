@@ -389,6 +389,7 @@ class MainWindow(QMainWindow):
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
         self.panels.banner.reconnect_requested.connect(self._connection_actions.reconnect)
         self.panels.banner.sign_in_requested.connect(self._connection_actions.sign_in)
+        self.panels.banner.saving_requested.connect(self._connection_actions.save_as_new)
         self.panels.banner.gateway_dropped.connect(self._connection_actions.drop_gateway)
         self.panels.banner.gateways_added.connect(self._connection_actions.add_gateways)
         for part in (self.start_page, self.all_clusters):

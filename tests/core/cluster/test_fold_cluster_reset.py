@@ -20,7 +20,7 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
     events = driver.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
-    assert types(events) == ["state_change", "leader_lost"]
+    assert types(events) == ["state_change", "cluster_reset", "leader_lost"]
     assert (driver.state.term, driver.state.health.leader, list(driver.state.nodes)) == (1, None, ["node1", "node2"])
     assert driver.commit_index == 0
     assert (driver.state.health.leader_since_ns, driver.state.leaderships[0].until_ns) == (None, driver.now_ns)

@@ -1,7 +1,11 @@
 """Which history a cluster continues, what a new run says about the time in between, and retention."""
 
+import random
+import re
 import shutil
+import sqlite3
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -11,10 +15,12 @@ from helios_desktop.cli.exit_codes import CommandError
 from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState, LastSeen
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.appender import JournalAppender, add_note
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.notes import new_note
-from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.journal.paths import is_set_aside, journal_folder
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -25,10 +31,15 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.histories import apply_retention, choose_history, list_histories, parse_key
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
+from helios_desktop.core.timeline.timeline import read_timeline
 from tests.support.command_line import run
 from tests.support.guide_server import EXAMPLES, message_text
-from tests.support.helios_days import NODES, record_days
+from tests.support.helios_days import NODES, record_days, zero_page
 from tests.support.timelines import followed, rows_of
 
 pytestmark = pytest.mark.slow
@@ -43,30 +54,34 @@ async def record(path: Path, addresses: str = "localhost:1", end_s: int = NOW_S,
 
 
 @pytest.mark.parametrize(
-    ("addresses", "saved_id", "members", "expected"),
+    ("addresses", "saved_id", "expected"),
     [
-        ("127.0.0.1:1", "", (), "unnamed"),
-        ("ws://[0::1]:1", "", (), "unnamed"),
-        ("c:3,https://B.example.:2", "", (), "unnamed"),
-        ("localhost:1", "just-named", (), "unnamed"),
-        ("localhost:1", "", ("node3", "node9"), "unnamed"),
-        ("localhost:1", "", ("stage1",), "unnamed_2"),
-        ("localhost:2", "", (), "unnamed_2"),
-        ("127.0.0.2:1", "", (), "unnamed_2"),
-        ("localhost:1/east", "", (), "unnamed_2"),
-        ("prod:1", "", (), "profile-prod"),
-        ("localhost:1", "prod", (), "profile-prod"),
-        ("prod:1", "prod-after-deleting", (), "unnamed_2"),
+        ("127.0.0.1:1", "", "unnamed"),
+        ("ws://[0::1]:1", "", "unnamed"),
+        ("c:3,https://B.example.:2", "", "unnamed"),
+        ("localhost:1", "just-named", "unnamed"),
+        ("earlier:1", "", "unnamed_2"),
+        ("localhost:2", "", "unnamed_2"),
+        ("127.0.0.2:1", "", "unnamed_2"),
+        ("localhost:1/east", "", "unnamed_2"),
+        ("prod:1", "", "profile-prod"),
+        ("localhost:1", "prod", "profile-prod"),
+        ("prod:1", "prod-after-deleting", "unnamed_2"),
     ],
 )
-async def test_history_is_found(
-    tmp_path: Path, addresses: str, saved_id: str, members: tuple[str, ...], expected: str
-) -> None:
+async def test_history_is_found(tmp_path: Path, addresses: str, saved_id: str, expected: str) -> None:
     default = await record(tmp_path / "unnamed.journal", "localhost:1,b.example:2")
+    places = parse_key(["earlier:1,localhost:1,b.example:2"]).places
+    describe(default, places="\n".join(places))  # as 0.5.0 collected them
     await record(tmp_path / "profile-prod.journal", "prod:1", NOW_S - DAY_S)
     for name in ("demo-1", "a-damaged-20261229T101010"):
         shutil.copy(default, tmp_path / f"{name}.journal")
-    assert choose_history(parse_key([addresses], saved_id), default, members).path.stem == expected
+    assert choose_history(parse_key([addresses], saved_id), default).path.stem == expected
+
+
+def describe(path: Path, **about: str) -> None:
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", about.items())
 
 
 def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
@@ -92,6 +107,14 @@ def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
             ["node3 was removed from the cluster (by this time)", "node4 was added to the cluster (by this time)"],
         ),
         (next_morning("2h"), ["node1 restarted 2 h earlier, after an uptime of 2 d 18 h"]),
+        (
+            next_morning(term=2, commit_index=5_000, last_applied=5_000),
+            ["This may be another cluster, or a restored one: the term fell from 5 to 2."],
+        ),
+        (
+            next_morning(node_id="a1", leader="a1", peers=["a2"], term=9),
+            ["This may be another cluster: it has a1 and a2, and no known member."],
+        ),
         (
             next_morning(term=2, commit_index=9, last_applied=9),
             [
@@ -156,9 +179,54 @@ def test_partitioned_old_leader_that_answers_first_is_no_other_cluster() -> None
     assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
 
 
-async def test_saved_cluster_does_not_take_over_the_history_that_its_tunnel_leads_to(tmp_path: Path) -> None:
-    default = await record(tmp_path / "staging.journal")
-    key = parse_key(["localhost:1"], "prod")
-    assert not choose_history(key, default, NODES).is_borrowed
-    await record(tmp_path / "profile-prod.journal", length_s=1)  # without these members
-    assert choose_history(key, default, NODES).is_borrowed
+async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_path: Path) -> None:
+    old = await record(tmp_path / "old.journal", end_s=NOW_S - 365 * DAY_S)
+    started_ns = (NOW_S - 2 * 3_600) * NS
+    config = ClusterConfig("laptop", parse_addresses("localhost:2"), Credentials())
+    appender = JournalAppender(tmp_path / "slept.journal", describe_run(config, started_ns))
+    await appender.open()
+    monitor = Monitor(config, now_ns=lambda: started_ns, rng=random.Random(1), appender=appender)
+    monitor.apply(tick(started_ns), tick(started_ns + NS), tick(NOW_S * NS))
+    await monitor.close_recording()
+    apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+    assert old.exists()
+
+    await record(tmp_path / "etcd.journal", length_s=3_700)
+    for differs in ("yes", ""):
+        describe(appender.path, clock_differs=differs)
+        apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+        assert old.exists() is bool(differs)
+
+
+@pytest.mark.parametrize("was_replaced", [False, True])
+@pytest.mark.parametrize("table", ["chunk", "meta"])
+async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
+    table: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    was_replaced: bool,
+) -> None:
+    for kind in ("CONFIG", "DATA"):
+        monkeypatch.setenv(f"XDG_{kind}_HOME", str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    await record(journal_folder() / "same-address.journal")
+    zero_page(own := await record(journal_folder() / "profile-p.journal"), table)
+    if was_replaced:
+        await record(own)
+        assert await run(["info", "prod"], {}) == 0
+        assert re.search(r"not read: \S+profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
+    else:
+        with pytest.raises(CommandError, match=r"history of prod cannot be read\. \S+profile-p.journal is damaged"):
+            await run(["info", "prod"], {})
+
+
+@pytest.mark.parametrize("table", ["chunk", "event", "event_type", "checkpoint", "event_text_data", "run"])
+async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str, tmp_path: Path) -> None:
+    zero_page(path := await record(tmp_path / "a.journal", end_s=NOW_S - DAY_S), table)
+    await record(path)
+    with opened(path) as reader:
+        rows = rows_of(read_timeline(reader))
+    assert [row.type for row in rows] == ["start", "error"]
+    assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1

@@ -18,7 +18,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from tests.qt.app.programs import plain, timeline
-from tests.qt.user import click, opened
+from tests.qt.user import click, fill, opened
 from tests.support.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
 from tests.support.waiting import until
 
@@ -170,3 +170,24 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
     await server.push("custom_metrics", EXAMPLES["custom_metrics"] | {"odd": {"type": "gauge", "value": "high"}})
     await until(lambda: any(observer.skipped == "data.metrics.odd" for observer in monitor.state.observers.values()))
     await until(lambda: "2 messages not understood" in plain(host.window.panels.header.live.toolTip()))
+
+
+@pytest.mark.slow
+async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
+    host: WindowHost, server: GuideServer, monitor: Monitor
+) -> None:
+    window, banner = host.window, host.window.panels.banner
+    await server.push("error", EXAMPLES["error"])
+    await until(lambda: "Failed to retrieve" in timeline(window))
+    journal = monitor.recording_path
+    server.status |= {"node_id": "stage1", "leader": "stage1", "peers": ["stage2", "stage3"]}
+    await until(lambda: plain(banner.text).startswith("This may be another cluster: it has stage1, stage2 and stage3"))
+    assert [cluster.monitor for cluster in host.opened] == [monitor]
+    click(banner.save_as_new)
+    dialog = await opened(window, ConnectDialog)
+    fill(dialog.form.name, "stage")
+    fill(dialog.form.password, PASSWORD)
+    click(dialog.accept_button)
+    await until(lambda: window.view.live not in (None, monitor) and "Recording started" in timeline(window))
+    assert [(cluster.monitor or monitor).recording_path == journal for cluster in host.opened] == [False]
+    assert "Failed to retrieve" not in timeline(window)

@@ -15,7 +15,7 @@ from tests.qt import user
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
-from tests.support.helios_days import record_days
+from tests.support.helios_days import record_days, zero_page
 from tests.support.recordings import journal
 from tests.support.waiting import until
 
@@ -155,3 +155,15 @@ async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWind
     assert row.accessibleName().startswith("a:1, History, ")
     user.click(row)
     await until(lambda: host.recordings == [path])
+
+
+async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host: FakeHost) -> None:
+    path = host.journals / f"profile-{PROD.id}.journal"
+    await record_days(path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    zero_page(path, "chunk")
+    save(window, host, PROD)
+    window.hide()
+    window.show()
+    page = window.start_page
+    await until(lambda: page.recordings and "History cannot be read" in page.saved_clusters[0].accessibleName())
+    assert "This history is damaged" in page.recordings[0].accessibleName()

@@ -198,7 +198,7 @@ class HeliosSession:
         self._name = options.name
         self._address = endpoint.address
         self._credentials = endpoint.credentials
-        self._refused = options.refused
+        self._refused, self._cluster = options.refused, options.cluster
         self._on_observation = options.on_observation
         self._on_relayed = options.on_relayed
         self._now_ns = options.now_ns
@@ -390,6 +390,7 @@ class HeliosSession:
                         self._address.name,
                         partial(gateway.log_in, path),
                         is_renewal=self._connection.has_worked,
+                        cluster=self._cluster,
                     )
                 case Refresh(refresh_token=refresh_token):
                     token = await gateway.refresh(refresh_token)

@@ -2,8 +2,9 @@
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections import defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from typing import Final, TypeVar
 
@@ -11,14 +12,16 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
 
 T = TypeVar("T")
+_Key = tuple[str, str, str]
+"""A username, a password, and where: a gateway, a cluster, or "" for everywhere."""
 
 OPAQUE_TOKEN_LIFE_S: Final = 900
 """Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
-_MAX_RENEWAL_WAIT_S: Final = 3.0
-"""How long a renewal waits for another one, whose gateway may be unreachable."""
+_TURN_S: Final = 3.0
+"""How long a login holds up the next one. Its gateway may be unreachable."""
 
 
 @dataclass(frozen=True)
@@ -60,8 +63,9 @@ class RefusedPasswords:
     """
 
     def __init__(self) -> None:
-        self._refused: dict[tuple[str, str, str], tuple[str, Failure]] = {}
-        self._renewing = asyncio.Lock()
+        self._refused: dict[_Key, tuple[str, Failure]] = {}
+        self._accepted: set[_Key] = set()
+        self._turns: defaultdict[_Key, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def log_in(
         self,
@@ -70,15 +74,20 @@ class RefusedPasswords:
         log_in: Callable[[], Awaitable[T]],
         *,
         is_renewal: bool,
+        cluster: str = "",
     ) -> T:
         """Log in, unless the password was refused before, and remember a refusal.
+
+        The gateways of a cluster get a password one at a time, until one accepts it. A refusal before that blocks it
+        for the cluster. A later one blocks it only for that gateway, because each can have its own accounts.
 
         Args:
             credentials: The username and password that `log_in` sends.
             gateway: The server's `Address.name`.
             log_in: Sends the login request.
-            is_renewal: The password has worked before. A refusal then means that it was changed, and blocks it for all
-                gateways. Otherwise only this gateway is blocked, because each can have its own accounts.
+            is_renewal: The password has worked at this gateway. A refusal then means that it was changed, and blocks it
+                everywhere. Renewals take turns too, because the tokens of a cluster expire together.
+            cluster: The same for all gateways of one cluster.
 
         Returns:
             The result of `log_in`.
@@ -86,35 +95,32 @@ class RefusedPasswords:
         Raises:
             CallError: The login failed, or the password was refused before.
         """
-        has_lock = False
-        if is_renewal:
-            # The tokens of one cluster expire together: the others wait for the result of the first renewal.
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_MAX_RENEWAL_WAIT_S):
-                    has_lock = await self._renewing.acquire()
-        try:
-            self._check(credentials, gateway)
+        account = credentials.username, credentials.password
+        shared = (*account, f"cluster {cluster}")
+        async with self._turn(shared, is_renewal=is_renewal):
+            self._check(gateway, ((*account, gateway), shared, (*account, "")))
             try:
-                return await log_in()
+                result = await log_in()
             except CallError as error:
                 if error.failure.cause is Cause.BAD_CREDENTIALS:
-                    self.add(credentials, gateway, error.failure, is_renewal=is_renewal)
+                    # What only a proxy has refused says nothing about the other gateways.
+                    is_own = shared in self._accepted or error.failure.diagnosis
+                    key = (*account, "") if is_renewal else (*account, gateway) if is_own else shared
+                    self._refused.setdefault(key, (gateway, error.failure))
                 raise
-        finally:
-            if has_lock:
-                self._renewing.release()
+            self._accepted.add(shared)
+            return result
 
-    def add(self, credentials: Credentials, gateway: str, failure: Failure, *, is_renewal: bool = False) -> None:
-        """Record that a password was refused.
-
-        Args:
-            credentials: The refused username and password.
-            gateway: The `Address.name` of the server that refused them.
-            failure: What later calls of `log_in` fail with.
-            is_renewal: Block the password for all gateways, and not only for `gateway`.
-        """
-        key = (credentials.username, credentials.password, "" if is_renewal else gateway)
-        self._refused.setdefault(key, (gateway, failure))
+    @asynccontextmanager
+    async def _turn(self, key: _Key, *, is_renewal: bool) -> AsyncIterator[None]:
+        with ExitStack() as turn:
+            await self._turns[key].acquire()
+            turn.callback(self._turns[key].release)
+            if key in self._accepted and not is_renewal:
+                turn.close()
+            else:
+                turn.callback(asyncio.get_running_loop().call_later(_TURN_S, turn.close).cancel)
+            yield
 
     def allow(self, credentials: Credentials) -> bool:
         """Allow this password again. Return whether it had been refused."""
@@ -130,10 +136,9 @@ class RefusedPasswords:
             if key[:2] == (credentials.username, credentials.password) and failure.diagnosis:
                 del self._refused[key]
 
-    def _check(self, credentials: Credentials, gateway: str) -> None:
-        for refused_for in (gateway, ""):
-            refused = self._refused.get((credentials.username, credentials.password, refused_for))
-            if refused is not None:
+    def _check(self, gateway: str, keys: Iterable[_Key]) -> None:
+        for key in keys:
+            if (refused := self._refused.get(key)) is not None:
                 refused_by, failure = refused
                 if refused_by != gateway:
                     failure = replace(failure, detail=f"{refused_by}: {failure.detail}")

@@ -1,5 +1,6 @@
 """Login and token renewal of a session."""
 
+import asyncio
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 
@@ -61,31 +62,34 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
     assert len(logins) == len(gateways) + 1
 
 
-async def test_password_refused_by_one_gateway_is_still_sent_to_others() -> None:
-    refused, credentials = RefusedPasswords(), Credentials("ada", "hunter2")
-    sent: list[str] = []
+@pytest.mark.parametrize(
+    ("gateways", "expected"),
+    [
+        (["strict", "friendly", "friendly too"], ["strict", "of another cluster"]),
+        (["down", "strict", "friendly"], ["down", "strict", "of another cluster"]),
+        (["friendly", "strict", "friendly too"], ["friendly", "strict", "friendly too", "of another cluster"]),
+    ],
+)
+async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_it(
+    gateways: list[str], expected: list[str]
+) -> None:
+    refused, credentials, sent = RefusedPasswords(), Credentials("ada", "hunter2"), list[str]()
 
-    async def log_in(gateway: str) -> LoginAnswer:
+    async def send(gateway: str) -> LoginAnswer:
         sent.append(gateway)
-        if gateway == "strict":
-            raise CallError(Failure(Cause.BAD_CREDENTIALS, "401"))
+        await asyncio.sleep(0)
+        if cause := {"strict": Cause.BAD_CREDENTIALS, "down": Cause.REFUSED}.get(gateway):
+            raise CallError(Failure(cause, ""))
         return LoginAnswer("token")
 
-    for gateway, is_renewal in (("strict", False), ("strict", True), ("friendly", True)):
+    async def log_in(gateway: str, cluster: str = "prod") -> None:
         with suppress(CallError):
-            await refused.log_in(credentials, gateway, partial(log_in, gateway), is_renewal=is_renewal)
-    assert sent == ["strict", "friendly"]
+            await refused.log_in(credentials, gateway, partial(send, gateway), is_renewal=False, cluster=cluster)
 
-
-async def test_first_login_refused_by_one_gateway_is_tried_at_others() -> None:
-    refused = RefusedPasswords()
-    strict, friendly = SmallGateway(), SmallGateway()
-    strict.login_answers.append((401, "Invalid credentials\n"))
-    async with served(strict) as first, served(friendly) as other:
-        async with watched(first, refused=refused) as (watcher, _session):
-            await watcher.until_phase(Phase.REJECTED)
-        async with watched(other, refused=refused) as (watcher, _session):
-            await watcher.until_phase(Phase.LIVE)
+    await asyncio.gather(*map(log_in, gateways))
+    await log_in("strict")
+    await log_in("of another cluster", "stage")
+    assert sent == expected
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.sentences import members_text
 
@@ -27,21 +27,21 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="other_cluster",
     condition=_find,
-    reads="the cluster id that each address reports",
+    reads="the cluster id or the members that each address reports",
     scope=Scope.CONDITION,
     rank=60,
     label="Another cluster",
     active="another cluster responds at {detail}",
     resolved="another cluster responded at {detail}",
     why="the addresses of a connection must all belong to one cluster",
-    begins="Another cluster id was reported",
+    begins="Another cluster was reported",
     ends="It was no longer reported",
     advice=(
         Step("Remove the address from this connection.", "Each cluster needs a connection of its own."),
         Step(
             "If it should be the same cluster, check how its members were started.",
             "One that was started as a new cluster never joins another one.",
-            "{etcdctl} endpoint status -w json",
+            ToolQuery.STATUS,
         ),
     ),
     review=(Step("Check that each address of this connection belongs to the intended cluster."),),

@@ -1,0 +1,139 @@
+"""Which servers of a connection belong to its cluster? The reports of the others are ignored.
+
+etcd has a cluster id. The guide has none, so two gateways belong together if their member lists overlap, and if both or
+neither is a simulation. The largest group of gateways is the cluster.
+"""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster.continuation import has_waited
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.event import Event, OtherCluster
+from helios_desktop.core.model.observation import CONNECTED, Observation, Phase
+from helios_desktop.core.model.report import MemberReport, Sourced
+from helios_desktop.core.sources.reader import Reading
+
+_SIMULATED: Final = "simulated\t"
+"""Comes before the name of a simulated member. A real name has no control characters."""
+
+
+class Checked(NamedTuple):
+    """The state and the observer before a reading is applied, the reading, and the events of the check."""
+
+    state: ClusterState
+    observer: ObserverState
+    reading: Reading[Any]
+    events: tuple[Event, ...] = ()
+
+
+def check_cluster(
+    state: ClusterState, before: ObserverState, reading: Reading[Any], observation: Observation
+) -> Checked:
+    """Drop the report of a server of another cluster, or forget the known cluster if the other one takes its place.
+
+    Args:
+        state: The state before the observation.
+        before: The observer of `observation` in that state.
+        reading: What the observation says.
+        observation: Any observation of a server.
+    """
+    if reading.ended_simulation:
+        simulated = {name: _blank(other) for name, other in state.observers.items() if other.is_simulated}
+        state, before = _forget_cluster(state, simulated), _blank(before)
+    checked = Checked(state, before, reading)
+    if reading.report.cluster_id:
+        checked = _by_cluster_id(checked, observation)
+    elif reading.frame is not None and reading.report.status is not before.report.status:
+        checked = _by_members(checked, observation, is_simulated=reading.frame.simulated)
+    if checked.observer.other_cluster is None:
+        return checked
+    report = MemberReport() if before.other_cluster is None else before.report
+    return checked._replace(reading=replace(reading, report=report))
+
+
+def _by_cluster_id(checked: Checked, observation: Observation) -> Checked:
+    """The cluster is the one that has responded first, since the monitor connects to all its members by itself."""
+    state, before, reading, _events = checked
+    others = {
+        observer.report.cluster_id
+        for observer in state.observers.values()
+        if observer.name != before.name and observer.report.cluster_id
+        if not observer.freshness.is_stale
+        or (observer.report.status is None and observer.connection.phase in CONNECTED)
+    }
+    is_ours = not others or reading.report.cluster_id in others
+    other = None if is_ours else before.other_cluster or Sourced(reading.report.cluster_id, observation)
+    return checked._replace(observer=_with_other_cluster(before, other))
+
+
+def _by_members(checked: Checked, observation: Observation, *, is_simulated: bool) -> Checked:
+    state, before, reading, events = checked
+    if is_simulated and not before.is_simulated and _was_real(state):
+        state = replace(state, mixes_simulation=True)
+        events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, None),)
+    listed = _listed(reading.report, is_simulated=is_simulated)
+    # A gateway that is down still counts, or a stray one would take the place of a cluster in an outage.
+    ours = {
+        name: names
+        for name, observer in state.observers.items()
+        if observer.node in {None, *state.members} and observer.connection.phase is not Phase.CLOSED
+        if (names := _listed(observer.report, is_simulated=observer.is_simulated))
+    }
+    known = frozenset[str]().union(*ours.values())
+    if not listed and reading.report.node not in state.members:
+        return Checked(state, before, reading, events)  # a missing list proves nothing
+    if not (listed and known and known.isdisjoint(listed)):
+        return Checked(state, _with_other_cluster(before, None), reading, events)
+    was_ours = ours.pop(before.name, None) is not None
+    group = {
+        name: replace(observer, other_cluster=None, report=MemberReport(members=reading.report.members))
+        for name, observer in state.observers.items()
+        if observer.other_cluster and name != before.name and listed & {*observer.other_cluster.value.splitlines()}
+    }
+    if ours and (len(group) + 1, len(listed)) <= (len(ours), len(known)):
+        other = Sourced("\n".join(sorted(listed)), observation)
+        is_same = before.other_cluster is not None and before.other_cluster.value == other.value
+        return Checked(state, before if is_same else _with_other_cluster(before, other), reading, events)
+    # In the first seconds, the order of the responses is chance. `continuation.py` compares with the last run.
+    if not is_simulated and (was_ours or any(has_waited(state, other) for other in state.observers.values())):
+        members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
+        events = (inferred("unknown_members", "", OtherCluster(members), observation, None),)
+    for name, names in ours.items():
+        other = Sourced("\n".join(sorted(names)), observation)
+        group[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
+    # The report is begun anew, so that nothing of the other cluster is compared with the next status.
+    blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
+    report = MemberReport(reading.report.node, members=reading.report.members)
+    state = replace(_forget_cluster(state, group), leaderships=())  # its leader was not elected in place of ours
+    return Checked(state, blank, replace(reading, report=report), events)
+
+
+def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
+    members = () if report.members is None or report.hides_members else report.members.value
+    return frozenset(_SIMULATED * is_simulated + member.id for member in members)
+
+
+def _was_real(state: ClusterState) -> bool:
+    """Return whether this run, or an earlier one of its journal, has seen a real cluster, and no row says more yet."""
+    observers = state.observers.values()
+    is_real = state.last_seen is not None or any(other.report.status and not other.is_simulated for other in observers)
+    return is_real and not any(other.is_simulated for other in observers)
+
+
+def _with_other_cluster(observer: ObserverState, other: Sourced[str] | None) -> ObserverState:
+    return observer if other is observer.other_cluster else replace(observer, other_cluster=other)
+
+
+def _blank(observer: ObserverState) -> ObserverState:
+    return replace(observer, report=MemberReport(observer.node), freshness=replace(observer.freshness, is_silent=False))
+
+
+def _forget_cluster(state: ClusterState, changed: Mapping[str, ObserverState]) -> ClusterState:
+    observers = {**state.observers, **changed}
+    return view.reset_cluster(replace(state, observers=observers, pending_events=MappingProxyType({})))

@@ -1,0 +1,98 @@
+"""Gateways of one connection that belong to different clusters, or to a simulation."""
+
+from itertools import permutations
+
+import pytest
+
+from helios_desktop.core.alerts.conditions import find_conditions
+from helios_desktop.core.model.event_types import OTHER_CLUSTER
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.timelines import followed, rows_of
+
+STAGE = ("stage1", "stage2", "stage3", "stage4", "stage5")
+
+
+def report(driver: FoldDriver, gateway: str, node: str, members: tuple[str, ...], **envelope: object) -> None:
+    role = {"node_id": node, "state": "Leader" if node == members[0] else "Follower", "leader": members[0], "term": 5}
+    peers = [other for other in members if other != node]
+    driver.frame(gateway, "status", role | {"commit_index": 9, "last_applied": 9, "peers": peers}, **envelope)
+
+
+def doubts(driver: FoldDriver) -> list[str]:
+    return [event.type for event in driver.events if event.type in OTHER_CLUSTER]
+
+
+@pytest.mark.parametrize("stray", [("default1",), STAGE])
+@pytest.mark.parametrize("order", ["".join(order) for order in permutations("abc")])
+def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: tuple[str, ...]) -> None:
+    driver = FoldDriver(*order)
+    servers = {"a": ("node1", THREE), "b": ("node2", THREE), "c": (stray[0], stray)}
+    for _period in range(4):
+        for gateway in order:
+            report(driver, gateway, *servers[gateway])
+            driver.wait(1)
+        driver.wait(2)
+    health = driver.state.health
+    assert (tuple(driver.state.members), health.leader, health.level) == (THREE, "node1", Health.DEGRADED)
+    assert health.headline == "Another cluster responds at c"
+    assert (doubts(driver), driver.state.outages) == ([], ())
+
+
+def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> None:
+    driver = FoldDriver(*"abc")
+    for gateway, node in zip("ab", THREE, strict=False):
+        report(driver, gateway, node, THREE)
+        driver.phase(gateway, Phase.BACKOFF, Cause.REFUSED, 1)
+    for _period in range(12):
+        report(driver, "c", "default1", ("default1",))
+        driver.wait(5)
+    assert tuple(driver.state.members) == THREE
+    assert driver.state.health.level is not Health.HEALTHY
+
+
+def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> None:
+    driver = FoldDriver(*"abc")
+    for gateway, node, members in (("a", "node1", THREE), ("b", "node2", THREE), ("c", "default1", ("default1",))):
+        report(driver, gateway, node, members)
+    assert [name for name, observer in driver.state.observers.items() if observer.other_cluster] == ["c"]
+    driver.frame("c", "status", {"node_id": "node3", "state": "Follower", "term": 5, "leader": "node1"})
+    assert (driver.state.observers["c"].other_cluster, driver.state.observers["c"].node) == (None, "node3")
+
+
+def test_missing_peers_prove_nothing() -> None:
+    driver = FoldDriver(*THREE)
+    for node in THREE:
+        driver.frame(node, "status", {"node_id": node, "state": "Follower", "term": 5, "leader": "node1"})
+    assert not any(observer.other_cluster for observer in driver.state.observers.values())
+
+
+def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> None:
+    driver = FoldDriver(*"ab")
+    for members in (THREE, STAGE):
+        for _period in range(4):
+            for gateway, node in zip("ab", members, strict=False):
+                report(driver, gateway, node, members)
+            driver.wait(5)
+    assert (tuple(driver.state.members), driver.state.health.leader) == (STAGE, "stage1")
+    assert (doubts(driver), driver.state.outages) == (["unknown_members"], ())
+    assert not {"peer_change", "fault"} & {row.type for row in rows_of(followed(driver.observations))}
+
+
+@pytest.mark.parametrize("was_real", [False, True])
+def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert(*, was_real: bool) -> None:
+    driver = FoldDriver("a", "b", "c")
+    for is_simulated in (not was_real, True):
+        for _period in range(3):
+            for gateway, node in zip("abc", THREE, strict=True):
+                report(driver, gateway, node, THREE, simulated=is_simulated)
+            driver.wait(5)
+    driver.phase("c", Phase.BACKOFF, Cause.REFUSED, 1)
+    for _period in range(5):
+        for gateway, node in zip("ab", THREE, strict=False):
+            report(driver, gateway, node, THREE, simulated=True)
+        driver.wait(5)
+    assert driver.state.open_incidents
+    assert doubts(driver) == ["simulation_began"] * was_real
+    assert bool(find_conditions(driver.state).conditions) is not was_real
