@@ -92,10 +92,16 @@ async def record_days(
 
 
 def zero_page(journal: Path, table: str) -> None:
-    """Overwrite the first page of a table or an index with zeros, as a failing disk does."""
+    """Overwrite the oldest page of a table or an index with zeros, as a failing disk does. A writer never needs it."""
     with closing(sqlite3.connect(journal)) as connection:
         (page,) = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = ?", (table,)).fetchone()
         (size,) = connection.execute("PRAGMA page_size").fetchone()
     with journal.open("r+b") as file:
+        while True:  # see "B-tree Pages" in SQLite's "Database File Format"
+            file.seek((page - 1) * size)
+            if (content := file.read(size))[0] not in {2, 5}:
+                break
+            cell = int.from_bytes(content[12:14])
+            page = int.from_bytes(content[cell : cell + 4])
         file.seek((page - 1) * size)
         file.write(bytes(size))

@@ -224,7 +224,8 @@ async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
 
 @pytest.mark.parametrize("table", ["chunk", "event", "event_type", "checkpoint", "event_text_data", "run"])
 async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str, tmp_path: Path) -> None:
-    zero_page(path := await record(tmp_path / "a.journal", end_s=NOW_S - DAY_S), table)
+    await record_days(path := tmp_path / "a.journal", NOW_S - DAY_S, 600, lambda _second: "errors")
+    zero_page(path, table)
     await record(path)
     with opened(path) as reader:
         rows = rows_of(read_timeline(reader))
