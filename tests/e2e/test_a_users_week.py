@@ -368,3 +368,21 @@ def test_nothing_is_lost_or_mixed_up_in_a_week() -> None:
     # A thread of its own, because pytest-asyncio owns the event loop of this one.
     with ThreadPoolExecutor(1) as thread:
         thread.submit(run_state_machine_as_test, _Week, settings=few).result()
+
+
+@pytest.mark.slow
+def test_damage_to_an_old_page_is_found_at_the_next_start() -> None:
+    """The few random weeks are too short for a table with old pages."""
+
+    def run() -> None:
+        week = _Week()
+        try:
+            week.start()
+            for _batch in range(40):
+                week.runner.run(week.settle())
+            week.damage_a_page(table="event")
+        finally:
+            week.teardown()
+
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(run).result()
