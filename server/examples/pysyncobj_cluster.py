@@ -229,7 +229,7 @@ def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
             if works != did_work:
                 say("client: writes work" if works else "client: writes fail")
             did_work = works
-            time.sleep(0.1)
+            time.sleep(0.1)  # a light load
     finally:
         client.destroy()
 

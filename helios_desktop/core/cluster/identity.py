@@ -116,7 +116,7 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
 
 def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
     members = () if report.members is None or report.hides_members else report.members.value
-    return frozenset(_SIMULATED * is_simulated + member.id for member in members)
+    return frozenset(_SIMULATED + member.id if is_simulated else member.id for member in members)
 
 
 def _was_real(state: ClusterState) -> bool:

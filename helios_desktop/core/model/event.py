@@ -288,7 +288,7 @@ class ClusterReset(Struct, frozen=True, gc=False):
         """Return a warning that the cluster may have been replaced or restored, with the figures that fell."""
         text = f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}"
         indices = f", and the commit index from {self.old_commit_index} to {self.new_commit_index}"
-        return text + indices * (self.new_commit_index < self.old_commit_index)
+        return text + indices if self.new_commit_index < self.old_commit_index else text
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `old_term`, `new_term`, `old_commit_index` and `new_commit_index`."""
