@@ -6,9 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Final, Literal
-from unittest.mock import patch
 
-from helios_desktop.core.cluster import view
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import RetentionLimits
@@ -30,7 +28,6 @@ from tests.support.guide_server import EXAMPLES, message_text
 Mood = Literal["calm", "elections", "errors"]
 """Nothing but snapshots and metrics; also an election every 20 s; or also an error every second."""
 NODES: Final = ("node1", "node2", "node3")
-_SETTLING_S: Final = 900
 
 
 def _messages(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
@@ -66,27 +63,22 @@ async def record_days(
     path: Path, end_s: int, length_s: int, mood_at: Callable[[int], Mood], addresses: str = "localhost:1"
 ) -> None:
     """Add a run to a journal, described as 0.4.0 did it. `mood_at` gets the seconds since its start."""
-    start_ns, rng, term, judged_until = (end_s - length_s) * NS, random.Random(1), 3, _SETTLING_S
+    start_ns, rng, term = (end_s - length_s) * NS, random.Random(1), 3
     config = ClusterConfig(addresses, parse_addresses(addresses), Credentials())
     appender = JournalAppender(path, describe_run(config, start_ns), limits=lambda: RetentionLimits(age_s=1e10))
     await appender.open()
     monitor = Monitor(config, now_ns=lambda: start_ns, rng=rng, appender=appender)
     monitor.apply(*(connection_observation(node, 1, start_ns, ConnectionChange(Phase.LIVE)) for node in NODES))
-    judge, is_judged = view.update_view, True
-    # To be several times as fast, a calm cluster is judged only once a minute. Everything is still recorded.
-    with patch.object(view, "update_view", lambda state, *rest: judge(state, *rest) if is_judged else (state, [])):
-        for second in range(1, length_s):
-            mood, at_ns = mood_at(second), start_ns + second * NS
-            if mood == "elections":
-                term, judged_until = term + (second % 20 == 0), second + _SETTLING_S
-            is_judged = second < judged_until or second % 60 == 0
-            frames = [
-                Observation(node, 1, at_ns + number * 1_000_000, Kind.FRAME, message_text(message_type, data))
-                for number, (node, message_type, data) in enumerate(_messages(second, mood, term, rng))
-            ]
-            monitor.apply(*frames, tick(at_ns + NS // 2))
-            if second % 3_600 == 0:
-                await monitor.flush_recording()
+    for second in range(1, length_s):
+        mood, at_ns = mood_at(second), start_ns + second * NS
+        term += mood == "elections" and second % 20 == 0
+        frames = [
+            Observation(node, 1, at_ns + number * 1_000_000, Kind.FRAME, message_text(message_type, data))
+            for number, (node, message_type, data) in enumerate(_messages(second, mood, term, rng))
+        ]
+        monitor.apply(*frames, tick(at_ns + NS // 2))
+        if second % 3_600 == 0:
+            await monitor.flush_recording()
     await monitor.flush_recording()
     assert await monitor.close_recording() == 0
 

@@ -19,7 +19,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster import standing, view
 from helios_desktop.core.cluster.continuation import compare_with_last_run
 from helios_desktop.core.cluster.health.lateness import has_slept, track_lateness
 from helios_desktop.core.cluster.health.members import after_peer_change
@@ -40,10 +40,9 @@ from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_
 from helios_desktop.core.cluster.ingest.latency_rises import end_unreported_rises, track_rises
 from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, Outdated
 from helios_desktop.core.model.event import ConnectionEvent, Event
 from helios_desktop.core.model.event_types import PUSHED
-from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 from helios_desktop.core.model.observation import (
@@ -226,6 +225,7 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         or (reading.topics is not None and bool(state.off_spans))
         or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
+    state = replace(state, outdated=Outdated.VERDICT) if is_due else standing.after_message(state, before, after)
     if after.report is not before.report:
         state, events = view.after_report(state, before, after, observation)
     if is_due:
@@ -403,25 +403,8 @@ def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     stepped = replace(state, last_tick=observation)
     if changed:
         stepped = replace(stepped, observers={**state.observers, **changed})
-    if _is_between_polls(state):
-        return stepped, tuple(events)
     stepped, found = view.update_view(stepped, observation)
     return stepped, (*events, *_timed(stepped, found))
-
-
-def _is_between_polls(state: ClusterState) -> bool:
-    """Return whether a healthy cluster with a slow pace has no report since the last tick, and none is due.
-
-    Judging it again would be a third of the work of an overloaded recorder.
-    """
-    if state.last_tick is None or state.health.level is not Health.HEALTHY or state.open_incidents:
-        return False
-    return all(
-        observer.capabilities.slowdown > 1
-        and (observer.traffic.last_ns or 0) < state.last_tick.received_ns
-        and state.now_ns - (observer.freshness.last_status_ns or 0) < observer.capabilities.status_period_ns
-        for observer in state.observers.values()
-    )
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

@@ -7,6 +7,7 @@ All `*_ns` are nanoseconds; times are those of this machine's clock, since the U
 """
 
 from collections.abc import Iterable, Mapping
+from enum import StrEnum, auto
 from types import MappingProxyType
 from typing import Final
 
@@ -522,6 +523,14 @@ class LastSeen(Struct, frozen=True, gc=False):
     started_ns: Mapping[str, Int64] = field(default_factory=dict)
 
 
+class Outdated(StrEnum):
+    """What must be computed again when the view is next updated: see `standing.py`."""
+
+    NOTHING = auto()
+    FIGURES = auto()
+    VERDICT = auto()
+
+
 class ClusterState(Struct, frozen=True, gc=False):
     """The whole state of a cluster, as `fold` returns it. Times are nanoseconds since the Unix epoch.
 
@@ -555,6 +564,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         late_ns: When a tick was last late; 0 for never.
         last_sleep: The last period without ticks, if any. See `lateness.py`.
         last_seen: The facts of the run before this one that were not compared with a report yet.
+        outdated: What the next update of the view must compute.
     """
 
     now_ns: int = 0
@@ -583,6 +593,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     late_ns: int = 0
     last_sleep: BlindSpan | None = None
     last_seen: LastSeen | None = None
+    outdated: Outdated = Outdated.VERDICT
 
     @property
     def server(self) -> str:

@@ -1,7 +1,7 @@
 """Computes the one view of a cluster, and the events that follow from its changes.
 
 Each step reads only those before it: evidence, leadership, reachability, writes, the findings of the rules, the
-headline, and at a tick the incidents.
+headline, and at a tick the incidents. All of them are skipped while the last verdict stands (`standing.py`).
 """
 
 from collections.abc import Iterator, Sequence
@@ -10,6 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster import standing
 from helios_desktop.core.cluster.headline import sum_up, sum_up_connections
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
@@ -35,6 +36,7 @@ from helios_desktop.core.cluster.state import (
     LeadershipSpan,
     MemberChange,
     ObserverState,
+    Outdated,
     WriteHistory,
 )
 from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, LeaderLost, NodeReach, TermChange
@@ -95,6 +97,7 @@ def after_report(
             state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
+        state = state if state.members is members else replace(state, outdated=Outdated.VERDICT)
         events += (inferred("peer_change", change.peer_id, change, observation, old.last_report) for change in changes)
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
@@ -158,7 +161,16 @@ def reset_cluster(state: ClusterState) -> ClusterState:
     Call this when another cluster has taken the place of the known one. Observers, leaderships, outages and incidents
     are kept.
     """
-    return replace(state, term=None, members={}, nodes={}, writes=WriteHistory(), changes=(), data_losses=())
+    return replace(
+        state,
+        term=None,
+        members={},
+        nodes={},
+        writes=WriteHistory(),
+        changes=(),
+        data_losses=(),
+        outdated=Outdated.VERDICT,
+    )
 
 
 def end_hindsight(state: ClusterState) -> ClusterState:
@@ -197,7 +209,9 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
         return _without_status(state, unknown), []
     before, state = state, _with_blind_spans(state)
     if not state.members:
-        return replace(state, health=_without_members(state), nodes={}), []
+        return replace(state, health=_without_members(state), nodes={}, outdated=Outdated.VERDICT), []
+    if standing.stands(state):
+        return standing.carry_forward(state), []
     is_tick = observation.kind is Kind.TICK
     if is_tick and (state.changes or state.data_losses):
         state = confirm_data_losses(forget_old_changes(state), Evidence(state))
@@ -232,7 +246,7 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
     elif state.outages[-1:] != before.outages[-1:] and not has_hindsight:
         state, found = refresh_outages(state, observation)
         events += found
-    return state, events
+    return replace(state, outdated=Outdated.NOTHING if standing.is_calm(state, evidence) else Outdated.VERDICT), events
 
 
 def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
@@ -241,6 +255,7 @@ def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
     nodes = collect_nodes(evidence, None, health.members)
     return replace(
         state,
+        outdated=Outdated.VERDICT,
         health=health,
         nodes=nodes,
         leaderships=_update_leaderships(evidence, Leadership()),

@@ -231,7 +231,7 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return self.kind.partition(":")[0]
 
 
-class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
+class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
     """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
 
     Points in time are in nanoseconds since the epoch.

@@ -11,7 +11,7 @@ from helios_desktop.core.model.timestamps import NS
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
 MAX_GAP_NS: Final = 30 * NS
 """A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
-_PAUSE_NS: Final = 9 * NS // 2
+PAUSE_NS: Final = 9 * NS // 2
 """No busy cluster pauses for this long. Our choice: one period of a gateway, whose status can come a little early."""
 
 
@@ -58,9 +58,7 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     latest = max(statuses, key=lambda status: (status.progress or 0, status.at_ns))
     usual_ns, period_ns = usual_pause_ns(evidence), evidence.capabilities.status_period_ns
     is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.rises)
-    return latest.at_ns - highest.at_ns > (
-        evidence.paced(_PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
-    )
+    return latest.at_ns - highest.at_ns > (evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS)
 
 
 def have_commits_ended(evidence: Evidence) -> bool:

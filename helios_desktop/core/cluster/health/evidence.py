@@ -126,19 +126,29 @@ class Evidence:
                 by_node.setdefault(observer.node, []).append(observer)
         found = set()
         for node, observers in by_node.items():
+            if any(observer.report.lists_itself_twice for observer in observers):
+                found.add(node)
+            if len(observers) == 1:
+                continue
             roles = [observer.report.role for observer in observers if observer.report.role is not None]
             first_ns = max(role.at_ns for role in roles)
             is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
             starts = [started for observer in observers if (started := observer.report.started_ns)]
             # Both processes were still running after the later one had started.
-            is_apart = len(starts) > 1 and any(
+            is_apart = any(
                 first.value + _SAME_START_NS < later.value < first.at_ns - _SAME_START_NS
                 for first, later in permutations(starts, 2)
             )
             has_two_roles = len({role.value for role in roles}) > 1 and is_repeated
-            if is_apart or has_two_roles or any(observer.report.lists_itself_twice for observer in observers):
+            if is_apart or has_two_roles:
                 found.add(node)
         return frozenset(found)
+
+    @property
+    def latest_report(self) -> Observation | None:
+        """The message with the newest valid status or role of any member."""
+        latest = max(self.valid.values(), key=lambda observer: observer.report.reported_ns, default=None)
+        return None if latest is None else latest.report.last_report
 
     def status(self, node: str) -> MemberStatus | None:
         """Return the member's status if it is valid, and no later change of its role is known.

@@ -110,7 +110,7 @@ def _silent(member: _Member) -> MemberHealth | None:
     if (server := member.silent) is None:
         return None
     since_ns = server.traffic.last_ns or server.gone_ns
-    found = member.has(Reachability.UNREACHABLE, "does not respond", _latest_report(member.evidence), since_ns)
+    found = member.has(Reachability.UNREACHABLE, "does not respond", member.evidence.latest_report, since_ns)
     role = Role.LEADER if member.node == member.leadership.leader else found.role
     return replace(found, role=role, silence=Silence(server.gone_ns, server.connection.failure is Cause.REFUSED))
 
@@ -134,7 +134,7 @@ def _leader(member: _Member) -> MemberHealth | None:
     if member.node != member.leadership.leader:
         return None
     text = "is leader" if member.leadership.term is None else f"is leader in term {member.leadership.term}"
-    shown_by = member.own if member.valid else _latest_report(member.evidence)
+    shown_by = member.own if member.valid else member.evidence.latest_report
     return replace(member.has(Reachability.REACHABLE, text, shown_by), role=Role.LEADER)
 
 
@@ -405,7 +405,7 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
 
 def _never_started(member: _Member) -> MemberHealth | None:
     """The member list says that it has never run. Run: `replace-member`."""
-    state, latest = member.evidence.state, _latest_report(member.evidence)
+    state, latest = member.evidence.state, member.evidence.latest_report
     if state.members[member.node].is_started or latest is None:
         return None
     text = "was added, but has not been started"
@@ -444,7 +444,7 @@ def _refusing(member: _Member) -> MemberHealth | None:
     is_likely = not (has_witness or observer.is_tunnel_in_doubt) and bool(evidence.valid)
     is_lasting = evidence.now_ns - since_ns > evidence.paced(_PEERS_REPORT_NS)
     if (is_likely and is_lasting) or member.node in refusing_majority(evidence):
-        return member.has(Reachability.UNREACHABLE, "refuses connections", _latest_report(evidence), member.last_ns)
+        return member.has(Reachability.UNREACHABLE, "refuses connections", evidence.latest_report, member.last_ns)
     return None
 
 
@@ -469,7 +469,7 @@ def _replaced_leader(member: _Member) -> MemberHealth | None:
     if has_outlived or is_any_back({member.node: due_ns}, evidence):
         return None  # only its server is gone
     text = "refuses connections" if observer.is_refused else "stopped reporting, and was replaced as leader"
-    return member.has(Reachability.UNREACHABLE, text, _latest_report(evidence), member.last_ns)
+    return member.has(Reachability.UNREACHABLE, text, evidence.latest_report, member.last_ns)
 
 
 def _unreported(member: _Member) -> MemberHealth:
@@ -558,8 +558,3 @@ def _find_link_witness(evidence: Evidence) -> str | None:
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())
     return measured[0] if measured and all(evidence.missing_links(node) >= absent for node in measured) else None
-
-
-def _latest_report(evidence: Evidence) -> Observation | None:
-    latest = max(evidence.valid.values(), key=lambda observer: observer.report.reported_ns, default=None)
-    return None if latest is None else latest.report.last_report

@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.health.round_trips import (
     lossy_intervals,
     slow_intervals,
 )
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.report import Measurement, Role
@@ -339,9 +340,19 @@ class _Facts:
     def quiet_text(self) -> str:
         """For how long no write has been seen, as a sentence."""
         evidence = self.evidence
-        seen_ns = min(self.quiet_ns, evidence.now_ns - self.history.since_ns)
+        seen_ns = idle_ns(evidence.state)
         is_long = self.has_paused or seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
-        return f"No writes for {age_text(seen_ns)}." if is_long and self.history.highest else "No writes seen yet."
+        return idle_text(evidence.state) if is_long and self.history.highest else "No writes seen yet."
+
+
+def idle_ns(state: ClusterState) -> int:
+    """Return for how long the monitor has watched without seeing a write."""
+    return state.now_ns - max([state.writes.since_ns, *(rise.at_ns for rise in state.writes.rises[-1:])])
+
+
+def idle_text(state: ClusterState) -> str:
+    """Return `idle_ns` as a sentence."""
+    return f"No writes for {age_text(idle_ns(state))}."
 
 
 class _Row(NamedTuple):

@@ -1,6 +1,7 @@
 """Interprets the spans of an incident: which member had which fault, and when. No rule reads the result."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from itertools import groupby
 from typing import Final
 
@@ -8,7 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
-from helios_desktop.core.model.incident import CALM_NS, Ending, Fault, Span
+from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, Span
 from helios_desktop.core.model.timestamps import NS
 
 # These limits were chosen with random sequences of faults, and checked on recordings of etcd and of the Go server.
@@ -71,6 +72,10 @@ class _Candidate:
         return other.rule.name in self.rule.explains and self.node == other.node and self.touches(other)
 
 
+_candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
+"""Of a long incident's spans, only the last few change from tick to tick."""
+
+
 def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
     """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
 
@@ -112,7 +117,7 @@ def _candidates(spans: Sequence[Span]) -> Iterator[_Candidate]:
 
     ordered = sorted(map(corrected, spans), key=lambda span: (span.cause, span.node))
     for _key, alike in groupby(ordered, lambda span: (span.cause, span.node)):
-        yield from map(_Candidate, runs(alike))
+        yield from map(_candidate, map(tuple, runs(alike)))
 
 
 def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
@@ -129,7 +134,9 @@ def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
 
 
 def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
-    others = (cause for cause in causes if cause.rule is not effect.rule)
+    others = [cause for cause in causes if cause.rule is not effect.rule]
+    if any(cause.since_ns <= effect.since_ns <= effect.until_ns <= cause.until_ns for cause in others):
+        return True
     near = [(cause.since_ns, cause.until_ns) for cause in others if cause.touches(effect, _AFTERMATH_NS)]
     return bool(near) and covered_ns([*near, (effect.since_ns, effect.until_ns)]) - covered_ns(near) <= _AFTERMATH_NS
 

@@ -83,9 +83,9 @@ def _with_more(incident: Incident, found: Iterable[Clue]) -> Incident:
 
 
 def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
-    since_ns = incident.since_ns
+    since_ns, known = incident.since_ns, {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
     for before, span in pairwise([None, *facts.state.leaderships[-20:]]):
-        if span is None or (span.elected_ns or 0) < since_ns:
+        if span is None or span.leader in known or (span.elected_ns or 0) < since_ns:
             continue
         observer = facts.evidence.valid.get(span.leader)
         role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None

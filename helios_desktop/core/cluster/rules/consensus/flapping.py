@@ -1,5 +1,6 @@
 """There were three elections within a minute, and no restart explains them."""
 
+from bisect import bisect_right
 from collections.abc import Iterator
 from itertools import pairwise
 
@@ -29,10 +30,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
     kept_ns = facts.now_ns - KEPT_CHANGES_NS
     recent = {span for span in elections if span.since_ns > kept_ns}
     times_ns = [span.since_ns for span in elections[: len(elections) - len(recent)]]
+    leaderships = facts.state.leaderships
+    first = bisect_right(leaderships, kept_ns, key=lambda span: span.since_ns)
     times_ns += (
         new.since_ns
-        for old, new in pairwise(facts.state.leaderships)
-        if new.since_ns > kept_ns and new in recent
+        for old, new in pairwise(leaderships[max(0, first - 1) :])
+        if new in recent
         if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
     )
     times_ns = [at_ns for at_ns in times_ns if earlier is not None or not _is_partitioned(facts, at_ns)]
@@ -76,6 +79,8 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
 def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader lost its quorum because followers were restarted."""
     restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
+    if not restarts:
+        return False
     restarted = {change.node for change in restarts if change.after_ns < new.since_ns}
     lost = {node for node, member in facts.members.items() if member.is_lost and (member.since_ns or 0) < new.since_ns}
     return bool(restarted) and facts.evidence.lacks_quorum_without(len((restarted | lost) & {*facts.evidence.voters}))

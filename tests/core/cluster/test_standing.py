@@ -1,0 +1,128 @@
+"""Skipping a verdict that stands changes nothing: each state and each event equals that of judging every time."""
+
+import lzma
+import random
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from msgspec.structs import asdict, replace
+
+from helios_desktop.core.cluster import standing
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState, Outdated
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from tests.support.examples import IS_FUZZING
+from tests.support.files import FIXTURES
+from tests.support.guide_server import EXAMPLES, message_text
+from tests.tools.truth.sequence import SequenceRun, random_setup
+
+START_NS = 1_800_000_000 * NS
+SCALE = 20 if IS_FUZZING else 1
+
+
+class Stored(msgspec.Struct):
+    """A sequence has `observations`, and a run of the lab those of two monitors."""
+
+    observations: tuple[Observation, ...] = ()
+    product: tuple[Observation, ...] = ()
+
+
+def share_skipped(observations: Iterable[Observation]) -> float:
+    """Fold both ways, compare after each observation, and return the share of ticks that was not judged."""
+    state, skipped = ClusterState(), []
+    for observation in observations:
+        before, (state, events) = state, fold(state, observation)
+        if before.outdated is not Outdated.VERDICT:
+            judged, expected = fold(replace(before, outdated=Outdated.VERDICT), observation)
+            assert asdict(state.health) == asdict(judged.health)
+            assert asdict(state) == asdict(replace(judged, outdated=state.outdated))
+            assert events == expected
+        if observation.kind is Kind.TICK:
+            skipped.append(standing.stands(replace(before, now_ns=state.now_ns)))
+    return sum(skipped) / len(skipped)
+
+
+def plain_cluster(seed: int, nodes: int, watched: int, writes: float, oddities: float) -> Iterator[Observation]:
+    """Yield three minutes of the guide's messages. With the probability `oddities`, a status begins to be odd."""
+    rng, names = random.Random(seed), [f"node{number}" for number in range(1, nodes + 1)]
+    phases = {node: rng.choice((0, rng.randrange(5))) for node in rng.sample(names, watched)}
+    yield from (connection_observation(node, 1, START_NS, ConnectionChange(Phase.LIVE)) for node in phases)
+    written, odd = 1_000.0, dict[str, tuple[int, dict[str, Any]]]()
+    for second in range(1, 180):
+        written += writes
+        for place, node in enumerate(node for node, phase in phases.items() if second % 5 == phase):
+            index, at_ns = int(written), START_NS + second * NS + place * NS // 8 + rng.randrange(NS // 8)
+            if rng.random() < oddities:
+                odd[node] = second + rng.choice((1, 11, 31)), oddity(rng, index)
+                writes = rng.choice((writes, writes, 0, 0.1, 10))
+            until, changes = odd.get(node, (0, {}))
+            changes = dict(changes) if second < until else {}
+            index -= changes.pop("behind", 0)
+            status = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "leader": "node1"}
+            figures = {"term": 3, "commit_index": index, "last_applied": index - changes.pop("unapplied", 0)}
+            uptime = {"current_uptime": f"{changes.pop('uptime', 3_600) + second}s"}
+            other = changes.pop("sends", "latency")
+            data = status | figures | {"peers": [peer for peer in names if peer != node]} | changes
+            messages = () if "silent" in changes else (("status", data), ("uptime", uptime), (other, EXAMPLES[other]))
+            yield from (Observation(node, 1, at_ns, Kind.FRAME, message_text(*message)) for message in messages)
+        yield tick(START_NS + second * NS + 9 * NS // 10)
+
+
+def oddity(rng: random.Random, index: int) -> dict[str, Any]:
+    choices: list[dict[str, Any]] = [
+        {},
+        {"silent": True},
+        {"behind": rng.choice((1, 40, 200))},
+        {"unapplied": rng.choice((1, 4, 20, 200))},
+        {"commit_index": index, "last_applied": index},
+        {"last_applied": index},
+        {"leader": rng.choice(("", "node2"))},
+        {"term": rng.choice((2, 4))},
+        {"state": rng.choice(("Leader", "Candidate", "Learner", "Witness"))},
+        {"peers": ["node9"]},
+        {"uptime": 0},
+        {"sends": rng.choice(sorted(EXAMPLES))},
+    ]
+    return rng.choice(choices)
+
+
+@pytest.mark.parametrize("writes", [0, 10])
+@pytest.mark.parametrize(("nodes", "watched"), [(1, 1), (3, 1), (5, 5)])
+def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) -> None:
+    assert share_skipped(plain_cluster(1, nodes, watched, writes, 0)) > 0.7
+
+
+@pytest.mark.fuzz
+@pytest.mark.parametrize(
+    "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed >= 20)) for seed in range(80 * SCALE)]
+)
+def test_odd_reports_are_judged_at_once(seed: int) -> None:
+    rng = random.Random(seed)
+    nodes = rng.randint(1, 5)
+    watched = rng.choice((nodes, rng.randint(1, nodes)))
+    share_skipped(plain_cluster(seed, nodes, watched, rng.choice((0, 0.3, 1, 10, 10)), 0.1 / watched))
+
+
+@pytest.mark.slow
+@pytest.mark.fuzz
+@pytest.mark.parametrize("seed", range(6 * SCALE))
+def test_random_faults_are_judged_at_once(seed: int) -> None:
+    share_skipped(SequenceRun(seed, random_setup(seed)).record().observations)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", sorted(FIXTURES.glob("*/*.json.xz")), ids=lambda path: path.name)
+def test_real_recording_is_judged_as_at_every_tick(path: Path) -> None:
+    stored = msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Stored | list[Observation])
+    share_skipped(stored.observations + stored.product if isinstance(stored, Stored) else stored)
