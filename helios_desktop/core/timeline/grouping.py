@@ -16,7 +16,9 @@ REPEAT_NS: Final = 300 * NS
 """The longest pause after which the same error still counts as a repeat."""
 _ELECTION_NS: Final = 30 * NS
 """The longest pause between two changes of role in one election: several times the usual election timeouts."""
-_LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
+_MAX_UNBUNDLED: Final = 100_000
+"""More than a day with an error every second. A shorter time range shows the rest."""
+LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
 
 
 class RowGroup(NamedTuple):
@@ -31,6 +33,14 @@ class RowGroup(NamedTuple):
     rows: tuple[Row, ...]
 
 
+def unbundled(rows: Iterable[Row]) -> list[Row]:
+    """Return all rows that the `RowGroup.rows` stand for, newest first. Beyond `_MAX_UNBUNDLED`, bundles stay."""
+    found: list[Row] = []
+    for row in rows:
+        found += list(row.unbundled())[::-1] if len(found) < _MAX_UNBUNDLED else [row]
+    return found
+
+
 def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -> list[RowGroup]:
     """Group repeated timeline rows for display.
 
@@ -42,7 +52,8 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
     Args:
         rows: Timeline rows in any order.
         zone: The time zone for the times in the texts, and for midnight. A group never spans two days.
-        has_older: There are rows before these, so the counts of the oldest groups say “at least”.
+        has_older: There are rows before these, so a count of the oldest neighbours says “at least”. For exact
+            counts of the other groups, include `Timeline.rest_of_groups`.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.
@@ -72,7 +83,7 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
             latest[subject] = groups[-1]
             winner = None if row.kind is RowKind.ELECTIONS else winner
         latest[subject].append(row)
-        if row.kind in _LANDMARKS:
+        if row.kind in LANDMARKS:
             latest.pop(RowKind.SNAPSHOTS, None)
         previous, winner = row, row if row.is_election else winner
     return groups
@@ -93,7 +104,7 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
             is_same = winner is None or (not row.is_election and row.term is not None and row.term == winner.term)
             return is_same and pause_ns <= _ELECTION_NS
         case _:
-            return last is previous and row.event is not None and not (row.kind in _LANDMARKS or row.duration_ns)
+            return last is previous and row.event is not None and not (row.kind in LANDMARKS or row.duration_ns)
 
 
 def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
@@ -103,15 +114,15 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
         return replace(first, rest=f"{back} {first.rest}".strip()) if back else first
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
     until, main = f"until {time_text(rows[-1].at_ns, zone)}", next((row for row in rows if row.is_election), first)
-    row = replace(main, key=f"group {first.key}", nodes=nodes)
-    least = "at least " if first.at_ns < whole_from_ns else ""
+    row = replace(main, key=f"group {first.key}", nodes=nodes, repeats=b"")
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until
-        return replace(row, subject=least.capitalize() + count_text(len(rows), "snapshot"), rest=rest)
+        return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
     if row.kind is RowKind.ELECTIONS:
         more = f"and {count_text(len(rows) - 1, 'other change')} of role{'' if main.is_election else f' {until}'}"
         return replace(row, rest=f"{row.rest} ({more})".lstrip())
-    times = least + count_text(len(rows), "time")
+    is_cut = first.at_ns < whole_from_ns and not (row.kind is RowKind.ERRORS or row.is_unread)
+    times = ("at least " if is_cut else "") + count_text(sum(inner.count for inner in rows), "time")
     if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first
         return replace(row, subject=f"{row.subject[:-1]} {times}:", rest=f"{row.rest} ({until})")
     return replace(row, rest=f"{row.rest} ({times} {until})".lstrip())

@@ -1,9 +1,12 @@
 """A row of the timeline, its kinds, and the query that selects rows."""
 
+import struct
+from collections.abc import Iterator
 from enum import StrEnum
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.change_text import change_sentence, was_leader_already
@@ -39,6 +42,8 @@ ALL_KINDS: Final = frozenset(RowKind)
 DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
 CHIP_KINDS: Final = tuple(kind for kind in RowKind if kind not in {RowKind.NOTES, RowKind.OTHER, RowKind.STEPS})
 
+_REPEAT: Final = struct.Struct("qq")
+"""The time and the number of an event."""
 _KINDS: Final = {
     "state_change": RowKind.ELECTIONS,
     "leader_change": RowKind.ELECTIONS,
@@ -86,6 +91,7 @@ class Row(Struct, frozen=True, kw_only=True):
         fault: The fault of a `fault` row.
         outage: The outage of an `outage` or `pause` row.
         note: The note or bookmark of a `note` row.
+        repeats: The later events that it also stands for, if `Query.is_bundled`. Read them with `unbundled`.
     """
 
     key: str
@@ -110,6 +116,19 @@ class Row(Struct, frozen=True, kw_only=True):
     fault: Fault | None = None
     outage: Outage | None = None
     note: Note | None = None
+    repeats: bytes = b""
+
+    @property
+    def count(self) -> int:
+        """For how many rows it stands."""
+        return 1 + len(self.repeats) // _REPEAT.size
+
+    def unbundled(self) -> Iterator["Row"]:
+        """Yield the rows that it stands for, oldest first. Of a message that was not understood, they lack the text."""
+        yield (first := replace(self, repeats=b""))
+        rest = "…" if self.is_unread else self.rest
+        for at_ns, number in _REPEAT.iter_unpack(self.repeats):
+            yield replace(first, key=f"event {number}", at_ns=at_ns, event=number, rest=rest)
 
     @property
     def text(self) -> str:
@@ -178,10 +197,12 @@ class Query(Struct, frozen=True):
     Attributes:
         kinds: The kinds to list; empty for the default (see `listed_kinds`).
         filter: The other conditions. A row with a duration is in every time range that it overlaps.
+        is_bundled: A flood of the same error has only two rows per five minutes: see `Row.repeats`.
     """
 
     kinds: frozenset[RowKind] = frozenset()
     filter: EventFilter = EventFilter()
+    is_bundled: bool = False
 
     @property
     def listed_kinds(self) -> frozenset[RowKind]:

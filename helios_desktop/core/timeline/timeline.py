@@ -5,7 +5,7 @@ import json
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import dropwhile, islice
+from itertools import dropwhile, islice, takewhile
 from operator import attrgetter, itemgetter
 from typing import Final
 
@@ -17,13 +17,15 @@ from helios_desktop.core.cluster.ingest.duplicates import SAME_CHANGE_WITHIN_NS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.manifest import missing_spans
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import event_heads, latest_incidents
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
+from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 
@@ -201,11 +203,7 @@ class Timeline:
             limit: The maximum number of rows.
             before: The `Row.position` of the previous page's last row, which is excluded; None for the newest rows.
         """
-        if before is None:
-            return list(islice(self._rows(query, query.filter, is_backwards=True), limit))
-        until_ns = before[0] + 1 if query.filter.until_ns is None else min(before[0] + 1, query.filter.until_ns)
-        rows = self._rows(query, replace(query.filter, until_ns=until_ns), is_backwards=True)
-        return list(islice(dropwhile(lambda row: row.position >= before, rows), limit))
+        return list(islice(self._rows(query, before, is_backwards=True), limit))
 
     def oldest(self, query: Query, limit: int, after: Position | None = None) -> list[Row]:
         """Return a page of rows, oldest first.
@@ -215,11 +213,7 @@ class Timeline:
             limit: The maximum number of rows.
             after: The `Row.position` of the previous page's last row, which is excluded; None for the oldest rows.
         """
-        if after is None:
-            return list(islice(self._rows(query, query.filter, is_backwards=False), limit))
-        since_ns = after[0] if query.filter.since_ns is None else max(after[0], query.filter.since_ns)
-        rows = self._rows(query, replace(query.filter, since_ns=since_ns), is_backwards=False)
-        return list(islice(dropwhile(lambda row: row.position <= after, rows), limit))
+        return list(islice(self._rows(query, after, is_backwards=False), limit))
 
     def around(self, query: Query, at_ns: int, limit: int) -> list[Row]:
         """Return the rows on both sides of a time, newest first.
@@ -231,6 +225,24 @@ class Timeline:
         """
         position = at_ns + 1, -2, ""
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
+
+    def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
+        """Return the rows beyond one end of a page that `group_repeats` can join with its errors and snapshots.
+
+        Args:
+            query: Has selected the page.
+            page: Consecutive rows, newest first; at least one.
+            zone: Defines midnight, where each group ends.
+            is_backwards: Look before the oldest row, and not after the newest.
+        """
+        edge, numbers = page[-1 if is_backwards else 0], [row.event for row in page if row.event is not None]
+        found = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
+        if any(row.kind is RowKind.SNAPSHOTS for row in page):
+            kinds = query.listed_kinds & {RowKind.SNAPSHOTS, *LANDMARKS}
+            beyond = self._rows(replace(query, kinds=kinds), edge.position, is_backwards=is_backwards)
+            found.append(takewhile(lambda row: row.kind is RowKind.SNAPSHOTS, beyond))
+        day = date_text(edge.at_ns, zone)
+        return [row for rows in found for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
 
     def counts(self, chosen: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
         """Return, for each of `kinds`, how many rows match the filter `chosen`.
@@ -270,16 +282,29 @@ class Timeline:
         """Return the event `number` (see `Row.event`) with its raw message; None if it was dropped or deleted."""
         return self._index.kept.get(number) or (None if self._reader is None else self._reader.event(number))
 
-    def _rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[Row]:
-        periodic = map(itemgetter(0), self._periodic_rows(query, chosen, is_backwards=is_backwards))
-        listed = self._listed(query, chosen, is_backwards=is_backwards)
-        return heapq.merge(*listed, periodic, key=attrgetter("position"), reverse=is_backwards)
+    def _rows(
+        self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None
+    ) -> Iterator[Row]:
+        """Return the rows beyond `edge`. With `like`, these are only the repeats of the events with those numbers."""
+        chosen = query.filter
+        if edge is not None and is_backwards:
+            chosen = replace(chosen, until_ns=min(edge[0] + 1, LAST if chosen.until_ns is None else chosen.until_ns))
+        elif edge is not None:
+            chosen = replace(chosen, since_ns=max(edge[0], chosen.since_ns or -LAST))
+        rows: Iterator[Row]
+        if like is None:
+            periodic = map(itemgetter(0), self._periodic_rows(query, chosen, is_backwards=is_backwards))
+            listed = self._listed(query, chosen, is_backwards=is_backwards)
+            rows = heapq.merge(*listed, periodic, key=attrgetter("position"), reverse=is_backwards)
+        else:
+            rows = self._index.rows(query, chosen, is_backwards=is_backwards, like=like)
+        return dropwhile(lambda row: edge and (row.position >= edge if is_backwards else row.position <= edge), rows)
 
     def _listed(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> tuple[Iterator[Row], Iterator[Row]]:
         """Return the rows of the index, and the others. `chosen` may have a shorter range than the query."""
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)
-        return self._index.rows(query.listed_kinds, chosen, is_backwards=is_backwards), iter(others)
+        return self._index.rows(query, chosen, is_backwards=is_backwards), iter(others)
 
     def _periodic_rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
         if self._periodic is not None and RowKind.PERIODIC in query.listed_kinds:

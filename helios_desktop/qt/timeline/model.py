@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from PySide6.QtCore import QAbstractListModel, QModelIndex, Qt, Signal
 
 from helios_desktop.core.model.formatting import clock_style, date_text, date_time_text
-from helios_desktop.core.timeline.grouping import RowGroup, day_heading
+from helios_desktop.core.timeline.grouping import RowGroup, day_heading, unbundled
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
@@ -116,9 +116,10 @@ class TimelineModel(QAbstractListModel):
                 yield Line(row, heading)
             above = row
             is_open = len(rows) > 1 and bool(self._opened) and any(inner.key in self._opened for inner in rows)
-            yield Line(row, grouped=rows if len(rows) > 1 else (), is_open=is_open)
+            grouped = unbundled(rows) if is_open else rows
+            yield Line(row, grouped=grouped if len(rows) > 1 else (), is_open=is_open)
             if is_open:
-                yield from (Line(inner, is_inside=True) for inner in rows)
+                yield from (Line(inner, is_inside=True) for inner in grouped)
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return the number of lines."""

@@ -295,8 +295,10 @@ class TimelinePanel(QWidget):
             self._fail(error)
 
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
+        is_same = page.groups is self.page.groups
         self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
-        self.model.show(page.groups)
+        if not is_same:
+            self.model.show(page.groups)
         then()
         self._is_showing = False
         if query.filter == EventFilter():

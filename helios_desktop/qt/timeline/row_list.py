@@ -10,6 +10,7 @@ from PySide6.QtCore import QEvent, QItemSelectionModel, QPoint, QRect, Qt, Signa
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
+from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
 from helios_desktop.qt.style.theme import ui_font
@@ -72,7 +73,7 @@ class RowList(QListView):
     def selected_rows(self) -> list[Row]:
         """Return the selected rows from top to bottom, each once. A selected group is replaced by its rows."""
         lines = (self._model.lines[place] for place in sorted(index.row() for index in self.selectedIndexes()))
-        return list({row.key: row for line in lines for row in line.grouped or (line.row,)}.values())
+        return list({row.key: row for line in lines for row in unbundled(line.grouped) or (line.row,)}.values())
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
         """Select the first row that satisfies `is_wanted`, and expand its group, without emitting `opened`.

@@ -1,0 +1,71 @@
+"""A group of rows has its exact count and first time, however little of it a page has."""
+
+import asyncio
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline import index
+from helios_desktop.core.timeline.grouping import group_repeats, unbundled
+from helios_desktop.core.timeline.row import Query, RowKind, event_row
+from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from helios_desktop.qt.timeline import loader
+from helios_desktop.qt.timeline.loader import Page, Pager
+from tests.support.helios_days import record_days
+
+MIDNIGHT_S = 20_000 * 86_400
+
+
+@pytest.fixture(scope="module")
+def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Errors from 23:50 to 00:20, with a pause from 00:09 to 00:15."""
+    path = tmp_path_factory.mktemp("flood") / "journal"
+    with ThreadPoolExecutor() as pool:  # this thread can have the window's loop
+        recording = record_days(
+            path, MIDNIGHT_S + 1_200, 1_800, lambda s: "calm" if s < 10 or 1_140 < s < 1_500 else "errors"
+        )
+        pool.submit(asyncio.run, recording).result()
+    return path
+
+
+@pytest.fixture
+def timeline(journal: Path) -> Iterator[Timeline]:
+    with JournalReader(journal) as reader:
+        yield read_timeline(reader)
+
+
+@pytest.mark.parametrize("step", [1, 2, 5, 100])
+@pytest.mark.parametrize(
+    "chosen", [EventFilter(), EventFilter(text="failed"), EventFilter(since_ns=(MIDNIGHT_S + 100) * NS)]
+)
+def test_each_page_has_whole_groups(
+    timeline: Timeline, step: int, chosen: EventFilter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    query = Query(filter=chosen)
+    expected = [(row, list(rows)) for row, rows in group_repeats(timeline.newest(query, 10_000), UTC)]
+    monkeypatch.setattr(loader, "STEP", step)
+    monkeypatch.setattr(loader, "_MAX_ROWS", step)
+    pager = Pager(timeline, query, UTC, Page())
+    pages = [*(pager.around((MIDNIGHT_S + second) * NS) for second in (-400, 0, 310, 700)), pager.newest()]
+    while pages[-1].has_older:
+        pages.append(Pager(timeline, query, UTC, pages[-1]).older())
+    assert all((row, unbundled(rows)) in expected for page in pages for row, rows in page.groups)
+    assert [group.row for group in pages[-1].groups] == [row for row, _rows in expected]
+
+
+def test_flood_is_counted_without_reading_it(timeline: Timeline) -> None:
+    with patch.object(index, "event_row", wraps=event_row) as read:
+        page = Pager(timeline, Query(frozenset({RowKind.ERRORS})), UTC, Page()).newest()
+    assert [(row.at_ns // NS - MIDNIGHT_S, row.subject) for row, _rows in page.groups] == [
+        (900, "node1 reported an error 300 times:"),
+        (0, "node1 reported an error 541 times:"),
+        (-590, "node1 reported an error 590 times:"),
+    ]
+    assert read.call_count == 10
