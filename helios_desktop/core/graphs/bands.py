@@ -1,6 +1,9 @@
 """The times without writes or without data, which window, report and terminal shade in every graph."""
 
+import math
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -76,12 +79,24 @@ def _bands_of(period: Period) -> Iterator[Band]:
                 since_ns = gap.until_ns or last_ns
         if since_ns <= max(blind.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
             yield Band(since_ns, end_ns)
-    for outage in state.outages:
-        end_ns = min(outage.ended_ns or last_ns, last_ns)
-        is_going_on = outage.ended_ns is None and state.health.writes is Writes.STOPPED
-        proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
-        is_red = outage.is_certain and proved_ns[0] <= proved_ns[1]
-        yield Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)
+    ended = state.outages[: bisect_right(state.outages, last_ns, key=lambda outage: outage.ended_ns or math.inf)]
+    yield from _ended_bands(ended, first_ns)
+    is_stopped = state.health.writes is Writes.STOPPED
+    yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages[len(ended) :])
+
+
+@lru_cache(maxsize=16)
+def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
+    """They are kept from frame to frame: a bad night has thousands."""
+    return [_outage_band(outage, first_ns, outage.ended_ns or outage.lasted_ns, False) for outage in outages]
+
+
+def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:
+    end_ns = min(outage.ended_ns or last_ns, last_ns)
+    is_going_on = outage.ended_ns is None and is_stopped
+    proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
+    is_red = outage.is_certain and proved_ns[0] <= proved_ns[1]
+    return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)
 
 
 def label_order(found: Sequence[Band]) -> list[Band]:
