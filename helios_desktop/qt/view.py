@@ -1,17 +1,19 @@
 """What all parts of a window read: what its navigator shows, the theme and the time format."""
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
+from msgspec.structs import replace
 from PySide6.QtCore import QObject, QSettings, QTimer, Signal
 
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
-from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.cluster.state import ClusterState, NodeState, assess
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -21,8 +23,10 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
-from helios_desktop.qt.navigator import Navigator
-from helios_desktop.qt.shown import File, Page, Paused, Shown, content_of, live_of, replay_of, source_of
+from helios_desktop.core.timeline.hindsight import Hindsight, hindsight
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.qt.navigator import LOADING, Navigator, is_same_cluster
+from helios_desktop.qt.shown import Page, Shown, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
 
@@ -43,10 +47,13 @@ class ViewContext(QObject):
 
     Attributes:
         navigator: Changes what is shown.
+        periods: The `Timeline.periods` of the shown cluster; None until they are read.
     """
 
     source_changed = Signal()
-    """`source` or `live` has changed."""
+    """`source` has changed."""
+    time_changed = Signal()
+    """Another time is shown, or more is known about the selected time."""
     leaving_cluster = Signal()
     """Precedes `source_changed` if that is another cluster. Selections and filters end, being about the old one."""
     appearance_changed = Signal()
@@ -72,9 +79,12 @@ class ViewContext(QObject):
         self.navigator = Navigator()
         self.navigator.setParent(self)
         self.navigator.changed.connect(self._follow)
+        self.navigator.time_selected.connect(self.time_changed)
+        self.navigator.arrived.connect(self.time_changed)
         self._node: str | None = None
         self._description: IncidentDescription | None = None
-        self._is_description_past = False
+        self.periods: Sequence[Row] | None = None
+        self._past: tuple[object, Hindsight] | None = None
         self._zone = reload_time_zone()
         zone_timer = QTimer(self)
         zone_timer.timeout.connect(self._follow_zone)
@@ -87,10 +97,11 @@ class ViewContext(QObject):
 
     def _follow(self, before: Shown) -> None:
         old, new = source_of(before), self.source
-        if old is not None and not _is_same_cluster(old, new):
+        if old is not None and not is_same_cluster(old, new):
+            self.periods = None
             self.open_node(None)
             self.leaving_cluster.emit()
-        if old is not new or (self.live is not None and live_of(before) != live_of(self.navigator.shown)):
+        if old is not new:
             self.source_changed.emit()
 
     @property
@@ -105,22 +116,14 @@ class ViewContext(QObject):
 
     @property
     def replay(self) -> Replay | None:
-        """The shown journal or recording; None in a live or paused view, and without a source."""
-        return replay_of(self.navigator.shown)
-
-    @property
-    def monitor(self) -> Monitor | None:
-        """The monitor of the shown cluster in a live or paused view, otherwise None.
-
-        Use `live` to get the monitor also while the cluster's past is replayed.
-        """
-        return None if self.is_replay else self.live
+        """The shown recording; None for a cluster."""
+        return source if isinstance(source := self.navigator.source, Replay) else None
 
     @property
     def demo(self) -> DemoAccess | None:
-        """Access to the demo's gateway while the demo is shown live or paused; otherwise None."""
+        """Access to the demo's gateway while the demo is shown; otherwise None."""
         cluster = self.navigator.cluster
-        return None if cluster is None or self.monitor is None else cluster.demo
+        return None if cluster is None or self.live is None else cluster.demo
 
     def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
         """Set the theme and the time format."""
@@ -134,34 +137,19 @@ class ViewContext(QObject):
         return isinstance(self.navigator.shown, Page) or self.source is None
 
     @property
-    def is_paused(self) -> bool:
-        """Whether the view shows a frozen state of a live cluster, which is still monitored meanwhile."""
-        return isinstance(content_of(self.navigator.shown), Paused)
-
-    @property
-    def is_replay(self) -> bool:
-        """Whether the past of a cluster is shown, or a file."""
-        return self.replay is not None
-
-    @property
-    def is_file(self) -> bool:
-        """Whether the view replays an opened recording or logs, even if the start page or *All clusters* covers it."""
-        return isinstance(content_of(self.navigator.shown), File)
-
-    @property
-    def is_whole_recording(self) -> bool:
-        """Whether a file is shown with neither a time nor an incident selected."""
-        return self.is_file and self.navigator.selected_ns is None and self.navigator.incident is None
+    def is_present(self) -> bool:
+        """Whether the window follows the present. A recording has none."""
+        return self.live is not None and self.navigator.selected is None
 
     @property
     def wording(self) -> Wording:
         """The terms for this kind of cluster, such as whether a server is called "gateway" or "member"."""
-        return SOURCES[self.state.source].wording
+        return SOURCES[self.latest.source].wording
 
     @property
     def has_graphs(self) -> bool:
         """Whether the shown source has measurements to plot. False for a cluster that is known from log files."""
-        return self.state.reports_replication
+        return self.latest.reports_replication
 
     @property
     def node(self) -> str | None:
@@ -184,11 +172,6 @@ class ViewContext(QObject):
         """The description of `incident`; None if no incident is shown."""
         return self._description
 
-    @property
-    def is_past_incident(self) -> bool:
-        """Whether the window shows the period of an incident that is over, and not the cluster at one time."""
-        return self.navigator.incident is not None and self.navigator.incident.is_past
-
     def show_description(self, description: IncidentDescription | None) -> None:
         """Set `description`, and emit `incident_changed` and `description_changed` as needed.
 
@@ -196,72 +179,99 @@ class ViewContext(QObject):
             description: Describes the incident that the user has opened, or else the incident in the headline. None if
                 no incident is shown.
         """
-        before, was_past, is_past = self._description, self._is_description_past, self.is_past_incident
-        self._description, self._is_description_past = description, is_past
-        if (description and description.incident.key, is_past) != (before and before.incident.key, was_past):
+        before, self._description = self._description, description
+        if (description and description.incident.key) != (before and before.incident.key):
             self.incident_changed.emit()
-        if (description, is_past) != (before, was_past):
+        if description != before:
             self.description_changed.emit()
+
+    def show_periods(self, periods: Sequence[Row]) -> None:
+        """Set `periods`, which can change what is known about the selected time."""
+        before, self.periods = self.past, periods
+        if self.past != before:
+            self.time_changed.emit()
+
+    @property
+    def latest(self) -> ClusterState:
+        """The state at present, or at the end of a recording, whatever time is selected. Empty without a source."""
+        return _EMPTY_STATE if (source := self.source) is None else source.state
+
+    @property
+    def end_ns(self) -> int:
+        """The present, or the end of a recording, in epoch nanoseconds; 0 without a source."""
+        return self.replay.last_ns if self.replay else self.live.now_ns() if self.live else 0
+
+    @property
+    def missing(self) -> str:
+        """Why nothing is known about the selected time, such as `Loading…`; otherwise ""."""
+        if (selected := self.navigator.selected) is None:
+            return ""
+        return selected.problem if selected.state is None else LOADING if self.periods is None else ""
 
     @property
     def state(self) -> ClusterState:
-        """The state to draw: live, paused or replayed. It is empty without a source."""
-        content = content_of(self.navigator.shown)
-        if isinstance(content, Paused):
-            return content.state
-        return _EMPTY_STATE if (source := self.source) is None else source.state
+        """The state at the shown time. While it is `missing`, this has the members, but nothing about them."""
+        if (selected := self.navigator.selected) is None:
+            return self.latest
+        return (
+            _without_reports(self.latest, selected.at_ns) if selected.state is None or self.missing else selected.state
+        )
+
+    @property
+    def past(self) -> Hindsight | None:
+        """How the cluster was at the selected time; None if no time is selected."""
+        if (selected := self.navigator.selected) is None:
+            return None
+        if self.missing:
+            return Hindsight(ClusterHealth(headline=self.missing, detail=""))
+        if self._past is None or self._past[0] != (selected, self.periods):
+            self._past = (selected, self.periods), hindsight(self.state, selected.at_ns, self.periods or ())
+        return self._past[1]
 
     @property
     def names(self) -> ShortNames:
         """The short names of the members."""
-        return short_names(self.state.members)
+        return short_names(self.latest.members)
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
-        """Turn subscriptions of the shown cluster on or off. In a replay, this does nothing."""
-        if (monitor := self.monitor) is not None:
+        """Turn subscriptions of the shown cluster on or off. For a file, this does nothing."""
+        if (monitor := self.live) is not None:
             monitor.subscribe(monitor.topics.union(topics) if is_on else monitor.topics.difference(topics))
 
     @property
     def now_ns(self) -> int:
         """The time for which `state` is drawn, in epoch nanoseconds; 0 without a source."""
-        content = content_of(self.navigator.shown)
-        if isinstance(content, Paused):
-            return content.at_ns
-        return 0 if (source := self.source) is None else source.now_ns()
+        return self.navigator.selected_ns or (0 if self.source is None else self.source.now_ns())
 
     @property
     def present_ns(self) -> int:
-        """The current time in epoch nanoseconds, even in a pause or a replay. A live monitor's clock is preferred."""
+        """The current time in epoch nanoseconds, also beside a recording. A live monitor's clock is preferred."""
         return time.time_ns() if self.live is None else self.live.now_ns()
 
     @property
     def health(self) -> ClusterHealth:
         """The health of the cluster at `now_ns`."""
-        return ClusterHealth(headline="", detail="") if self.source is None else assess(self.state, self.now_ns)
+        return self.latest_health if (past := self.past) is None else past.health
+
+    @property
+    def latest_health(self) -> ClusterHealth:
+        """The health of `latest`."""
+        source = self.source
+        return ClusterHealth(headline="", detail="") if source is None else assess(source.state, source.now_ns())
 
     @property
     def is_calm(self) -> bool:
         """Whether all connections work, and the cluster has been healthy for a minute or since an unknown time.
 
-        No duration is then shown in seconds. Unknown health with a leader counts as healthy. False in a pause or a
-        replay.
+        No duration is then shown in seconds. Unknown health with a leader counts as healthy.
         """
-        health, now_ns = self.health, self.now_ns
+        health, now_ns = self.latest_health, self.end_ns
         is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
-        if (
-            not is_healthy
-            or self.is_paused
-            or self.is_replay
-            or connection_summary(self.state, now_ns).level is not Health.HEALTHY
-        ):
+        if not is_healthy or connection_summary(self.latest, now_ns).level is not Health.HEALTHY:
             return False
         return health.since_ns is None or now_ns - health.since_ns >= _CALM_AFTER_NS
 
 
-def _is_same_cluster(source: ClusterSource, other: ClusterSource | None) -> bool:
-    """A live cluster and its replay have the same file, and so has a cluster after signing in again."""
-    return (
-        other is not None
-        and source.recording_path == other.recording_path
-        and (source.recording_path is not None or source.config == other.config)
-    )
+def _without_reports(state: ClusterState, at_ns: int) -> ClusterState:
+    observers = {name: replace(known, report=MemberReport(node=known.node)) for name, known in state.observers.items()}
+    return ClusterState(at_ns, observers, state.members, {node: NodeState(node) for node in state.nodes})

@@ -20,6 +20,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.timeline.hindsight import doubts
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
 _WIDE: Final = 100
@@ -192,7 +193,9 @@ def _headline(view: ViewState, width: int, *, is_paused: bool, is_tall: bool) ->
 
 def _whole_recording(view: ViewState) -> ClusterHealth:
     """Return the headline of a recording. The health at its end says nothing about the time before."""
-    headline = plural(len(view.incidents), "incident") if view.incidents else "No incidents"
+    headline = (
+        plural(len(view.incidents), "incident") if view.incidents else next(iter(doubts(view.rows)), "No incidents")
+    )
     return ClusterHealth(headline=headline, detail=f"At the end: {view.health.headline}.")
 
 

@@ -28,8 +28,6 @@ async def show_recording_view(path: Path) -> int:
         opener = Opener(Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))))
         try:
             replay, message = await opener.open(path, time.time_ns())
-            stack.push_async_callback(replay.close)
-            await replay.seek(replay.last_ns)
             incidents, rows = await in_thread(partial(_read_lists, replay.recording_path))
         except RecordingError as error:
             raise CommandError(ExitCode.FAILURE, str(error)) from None

@@ -44,6 +44,7 @@ from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source,
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
+from helios_desktop.core.timeline.hindsight import doubts
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
@@ -160,7 +161,8 @@ def _template_values(
     listed, note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
     lines = _main_rows(timeline, within, main)
     shown = sorted(lines, key=lambda row: list(_SIGNS).index(_sign(row)))[:MAX_LINES]
-    title, reason = report_summary.headline(summary)
+    unjudged = ["The recording was not analyzed"] if reader.lacks_events() else []
+    title, reason = report_summary.headline(summary, unjudged or doubts(timeline.periods(), within))
     notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
     is_simulated = any(session.end.is_simulated for session in sessions)
     return {

@@ -140,13 +140,18 @@ def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Seve
 # --- Headline ---------------------------------------------------------------------------------------------------------
 
 
-def headline(summary: RangeSummary) -> tuple[str, str]:
-    """Return the report's title, such as `Writes continued`, and the sentences below the title."""
+def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, str]:
+    """Return the report's title, such as `Writes continued`, and the sentences below the title.
+
+    Without an incident, the first of the `hindsight.doubts` is the title.
+    """
     if not any(session.end.members for session in summary.sessions):
         return "No data", f"No {summary.end.server} reported a status in this range."
     if not summary.incidents:
         if not summary.has_leaders:
             return "Unknown", f"No {summary.end.server} reported a leader in this range."
+        if doubts:
+            return doubts[0], " ".join(f"{fact}." for fact in (*doubts[1:], "No fault of a member was recorded"))
         title = SOURCES[summary.end.source].wording.no_incidents
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)

@@ -1,6 +1,5 @@
 """The times without writes or without data, which window, report and terminal shade in every graph."""
 
-import math
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
@@ -79,7 +78,7 @@ def _bands_of(period: Period) -> Iterator[Band]:
                 since_ns = gap.until_ns or last_ns
         if since_ns <= max(blind.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
             yield Band(since_ns, end_ns)
-    ended = state.outages[: bisect_right(state.outages, last_ns, key=lambda outage: outage.ended_ns or math.inf)]
+    ended = state.outages[: bisect_right(state.outages, last_ns, key=lambda outage: outage.ended_ns or last_ns + 1)]
     yield from _ended_bands(ended, first_ns)
     is_stopped = state.health.writes is Writes.STOPPED
     yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages[len(ended) :])

@@ -54,13 +54,13 @@ class IncidentFocus(NamedTuple):
     Attributes:
         incident: The incident. Its cause is marked in the lanes of the affected members, and each graph reports its
             worst value during the incident.
-        range_ns: Start and end of the range to show; None for the user's range, which follows the present.
+        span_ns: Its start, and its end so far.
         keys: The keys of the graphs, from cause to effect. Graphs that the source does not have are left out.
         marks_ns: The times that get the numbers 1, 2, …
     """
 
     incident: Incident
-    range_ns: tuple[int, int] | None
+    span_ns: tuple[int, int]
     keys: Sequence[str]
     marks_ns: Sequence[int] = ()
 
@@ -71,7 +71,7 @@ class VisibleData(NamedTuple):
     Attributes:
         periods: The data, oldest first, without overlaps.
         scale: The visible time range and its width.
-        now_ns: The time that is shown as the present. Only a replay has later data.
+        now_ns: The present, or the end of a recording.
         state: The state of the cluster at that time.
         stopped: Why nothing is committed now; "" unless writes are proved to be stopped.
         focus_s: Start and end of an incident or of the user's selection, whose extreme replaces the latest value.

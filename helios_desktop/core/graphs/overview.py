@@ -5,6 +5,7 @@ from collections.abc import Collection
 from typing import Final, NamedTuple
 
 import numpy as np
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
@@ -39,14 +40,21 @@ class GraphOverview(NamedTuple):
     is_old: bool = False
 
 
-def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey]) -> GraphOverview:
+def graph_overview(
+    definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey], at_ns: int | None = None
+) -> GraphOverview:
     """Return the latest value and the sparkline of a graph.
 
     Args:
         definition: The graph.
         data: The samples and the visible range.
         keys: The keys of all series in `data.periods`.
+        at_ns: The time of the value, in epoch nanoseconds; None for the end of the range.
     """
+    if at_ns is not None:
+        state = replace(data.state, nodes={}, off_spans=())  # what they say about the present does not apply
+        then = graph_overview(definition, data._replace(now_ns=at_ns, state=state, blind_ns=None), keys)
+        return then._replace(sparkline=graph_overview(definition, data, keys).sparkline)
     since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
     edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
     sparkline, valid_s = np.full(COLUMNS, np.nan), definition.valid_s

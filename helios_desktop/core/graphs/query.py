@@ -81,24 +81,11 @@ def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Perio
     return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
 
 
-def combined(recorded: Sequence[Period], memory: Period, *, is_replay: bool) -> list[Period]:
-    """Merge the periods from a file with the period in memory.
-
-    Args:
-        recorded: The result of `read_periods`.
-        memory: The result of `period_in_memory`.
-        is_replay: Also include what was recorded after the end of `memory`.
-
-    Returns:
-        Periods that do not overlap, oldest first. If the clock was set back, the later run counts.
-    """
-    now_ns = memory.until_ns
-    later = [period for period in recorded if is_replay and period.until_ns > now_ns]
-    has_now = any(period.since_ns <= now_ns for period in later)
-    found: list[Period] = []
-    for period in reversed(recorded if has_now else [*recorded, memory, *later]):
-        until_ns = min(period.until_ns, found[0].since_ns if found else LAST)
-        if period.since_ns < until_ns:
+def combined(recorded: Sequence[Period], memory: Period) -> list[Period]:
+    """Return the periods from a file, oldest first, up to the period in memory, and then that period."""
+    found = [memory]
+    for period in reversed(recorded):
+        if period.since_ns < (until_ns := min(period.until_ns, found[0].since_ns)):
             found.insert(0, period._replace(until_ns=until_ns))
     return found
 

@@ -496,6 +496,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
     @property
+    def worst_ns(self) -> int:
+        """The middle of the longest outage, or else of the main fault, since the Unix epoch."""
+        if (outage := self.outage) is not None and outage.shortest_ns:
+            return outage.began_ns[1] + outage.shortest_ns // 2
+        return (self.main.since_ns + (self.main.until_ns or self.main.since_ns)) // 2
+
+    @property
     def outage_count(self) -> int:
         """How many outages there were."""
         return len(self.outages) + self.unlisted_outages

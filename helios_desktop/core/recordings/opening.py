@@ -15,9 +15,6 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError, op
 from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import first_led_ns
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
@@ -45,14 +42,12 @@ class _Readable:
     Attributes:
         path: The file.
         manifest: The file's manifest.
-        at_ns: Where the replay begins; None for the start of the recording.
         warning: What is missing, "" if nothing is.
         remark: What is worth knowing, but no fault.
     """
 
     path: Path
     manifest: Manifest
-    at_ns: int | None
     warning: str = ""
     remark: str = ""
 
@@ -88,7 +83,7 @@ class Opener:
             run: Runs the slow part in a thread. The default shows no progress.
 
         Returns:
-            The replay, which the caller must close, and a warning for the user. The warning is "" unless the file is
+            The replay, and a warning for the user. The warning is "" unless the file is
             damaged or from a later version.
 
         Raises:
@@ -107,7 +102,7 @@ class Opener:
 
         found = await run(work)
         try:
-            replay = await open_replay(found.path, config_of_recording(found.manifest, path), found.at_ns)
+            replay = await open_replay(found.path, config_of_recording(found.manifest, path))
         except EmptyError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
@@ -118,9 +113,11 @@ class Opener:
     def _find_readable(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
         try:
             with open_reader(path) as reader:
+                if reader.lacks_events():
+                    return self._rebuild(path, now_ns, progress, is_cancelled)
                 if _is_intact(reader):
                     manifest, remark = read_manifest(reader), version_remark(reader)
-                    found = _Readable(path, manifest, _start_ns(reader, manifest))
+                    found = _Readable(path, manifest)
                     return replace(found, warning=remark) if remark == _LATER else found
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
@@ -133,20 +130,13 @@ class Opener:
         manifest = rebuild(
             path, target, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled
         )
-        with open_reader(target) as reader:
-            return _Readable(target, manifest, _start_ns(reader, manifest), remark=f"Judged again. {_COPY}")
+        return _Readable(target, manifest, remark=f"Judged again. {_COPY}")
 
 
 def version_remark(reader: JournalReader) -> str:
     """Return a notice for the user if any part was recorded with another `FOLD_VERSION`; otherwise ""."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     return "" if not others else _LATER if max(others) > FOLD_VERSION else _EARLIER
-
-
-def _start_ns(reader: JournalReader, manifest: Manifest) -> int | None:
-    """Return when every gateway has sent a status after the first leader was known, None if there never was one."""
-    led_ns = first_led_ns(reader)
-    return None if led_ns is None else min(led_ns + STATUS_PERIOD_NS + NS, manifest.last_ns or led_ns)
 
 
 def _is_intact(reader: JournalReader) -> bool:

@@ -237,7 +237,6 @@ class Wording:
         address: The label of `ListedMember.address`.
         begin: The first entry of the timeline; "" for the start of the monitor.
         close: The label of the action that closes a recording.
-        in_recording: The phrase that says that the data is not live.
         no_graphs: The placeholder for missing graphs.
         no_incidents: The title of a report without incidents.
         no_past: Why --since cannot read logs, and what helps.
@@ -250,7 +249,6 @@ class Wording:
     address: str = "Raft"
     begin: str = ""
     close: str = "Close recording"
-    in_recording: str = "in a recording"
     no_graphs: str = "No member metrics"
     no_incidents: str = "No incidents"
     no_past: str = "No access to logs. For a recorder's history, use “helios-desktop fetch”."

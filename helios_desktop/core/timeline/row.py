@@ -150,6 +150,10 @@ class Row(Struct, frozen=True, kw_only=True):
         """The sort key and paging cursor: time, event number (-1 without an event) and key."""
         return self.at_ns, -1 if self.event is None else self.event, self.key
 
+    def covers(self, at_ns: int) -> bool:
+        """Return whether a time, in epoch nanoseconds, is within the row's duration."""
+        return self.at_ns <= at_ns and (self.is_lasting or at_ns <= self.until_ns)
+
     def overlaps(self, chosen: EventFilter) -> bool:
         """Return whether any part of the row's time is in the time range of the filter."""
         return (chosen.until_ns is None or self.at_ns < chosen.until_ns) and (

@@ -274,6 +274,11 @@ class Timeline:
         found = {row.incident.key: row.incident for row in self._others if row.incident is not None}
         return sorted(found.values(), key=attrgetter("since_ns"))
 
+    def periods(self) -> list[Row]:
+        """Return all faults, outages, gaps, lost connections and rises in latency, in no particular order."""
+        listed = (row for row in self._others if row.kind not in {RowKind.STEPS, RowKind.NOTES})
+        return [row for row in listed if row.duration_ns is not None]
+
     def notes(self) -> list[Note]:
         """Return all bookmarks and notes, oldest first."""
         return [row.note for row in self._others if row.note is not None]

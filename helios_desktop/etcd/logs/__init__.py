@@ -32,7 +32,6 @@ LOGS: Final = FileSource(
         address="Host",
         begin="The logs begin.",
         close="Close logs",
-        in_recording="in the logs",
         no_graphs="Logs contain no measurements",
         no_incidents="No incidents in the logs",
         no_writes="Logs do not show whether writes worked.",

@@ -78,7 +78,7 @@ class Program:
             run: Runs a long job, such as `ProgressDialog.run`.
 
         Returns:
-            The replay, which the caller closes, and a warning for the user, "" for none.
+            The replay, and a warning for the user, "" for none.
 
         Raises:
             RecordingError: The file cannot be read.

@@ -156,13 +156,9 @@ class WindowHost:
             replay, warning = await self._program.open_recording(path, reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
-        if window.is_closed:
-            await replay.close()
-        else:
+        if not window.is_closed:
             self._navigator.open_file(replay, recording)
-            if window.view.has_graphs:
-                self._navigator.select_time(None)
-            else:  # logs have no graphs that would give an overview
+            if not window.view.has_graphs:  # logs have nothing that would give an overview
                 self._navigator.open_worst_incident()
             if warning:
                 window.show_error(warning)

@@ -14,10 +14,9 @@ class ActionContext:
 
     Attributes:
         is_watching: A cluster is shown, live or recorded.
-        is_connected: The shown cluster is live or paused.
+        is_connected: The shown cluster is monitored.
         has_history: The shown cluster has a journal, or is a recording.
-        is_replay: A file or the past of a cluster is shown.
-        has_live: A cluster is live, shown or behind a replay.
+        has_live: A cluster is live, shown or behind a recording.
         in_front: What *Close* closes, such as `the recording`; "" for nothing.
         is_start_page: The page with the saved clusters is shown.
         is_demo: The shown cluster is the demo of this program.
@@ -27,7 +26,6 @@ class ActionContext:
     is_watching: bool = False
     is_connected: bool = False
     has_history: bool = False
-    is_replay: bool = False
     has_live: bool = False
     in_front: str = ""
     is_start_page: bool = False
@@ -50,11 +48,13 @@ def needs_data(context: ActionContext) -> str:
 
 
 def needs_connection(context: ActionContext) -> str:
-    """Return "" if a live or paused cluster is shown, otherwise why the action is unavailable."""
+    """Return "" if a monitored cluster is shown, otherwise why the action is unavailable."""
     if context.is_connected:
         return ""
     return (
-        "Not available in a replay: it is not connected to a cluster." if context.is_replay else "No cluster is open."
+        "Not available in a recording: it is not connected to a cluster."
+        if context.is_watching
+        else "No cluster is open."
     )
 
 
@@ -69,7 +69,7 @@ def needs_data_hashes(context: ActionContext) -> str:
 
 
 def needs_live_cluster(context: ActionContext) -> str:
-    """Return "" if a cluster is live, even behind a replay, otherwise why the action is unavailable."""
+    """Return "" if a cluster is live, even behind a recording, otherwise why the action is unavailable."""
     return "" if context.has_live else "No cluster is open."
 
 

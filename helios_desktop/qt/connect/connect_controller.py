@@ -378,31 +378,31 @@ class ConnectionActions:
 
     def disconnect(self) -> None:
         """Disconnect from the shown cluster until `reconnect` is called. Do nothing if the view has no monitor."""
-        if self._view.monitor is not None:
-            self._view.monitor.disconnect()
+        if self._view.live is not None:
+            self._view.live.disconnect()
             self._done()
 
     def compare_data(self) -> None:
         """Open the dialog that compares the data of the shown cluster's members. Do nothing without a monitor."""
-        if self._view.monitor is not None:
-            self._connect_controller.compare_data(self._view.monitor)
+        if self._view.live is not None:
+            self._connect_controller.compare_data(self._view.live)
 
     def add_gateways(self, addresses: str) -> None:
         """Add gateways to the shown live cluster, in a task. `addresses` is typed text such as `gw2:8443, gw3:8443`."""
-        if self._view.monitor is not None:
-            self._connect_controller.change_gateways(self._view.monitor.config, added=addresses)
+        if self._view.live is not None:
+            self._connect_controller.change_gateways(self._view.live.config, added=addresses)
 
     def drop_gateway(self, name: str) -> None:
         """Remove the gateway `name`, such as `gw1:8443`, from the shown live cluster and from its saved addresses."""
-        if self._view.monitor is not None:
-            self._connect_controller.change_gateways(self._view.monitor.config, dropped=name)
+        if self._view.live is not None:
+            self._connect_controller.change_gateways(self._view.live.config, dropped=name)
 
     def save_as_new(self) -> None:
         """Open the Connect dialog to save the addresses of the shown live cluster, if any, as a new cluster."""
-        if self._view.monitor is not None:
-            self._connect_controller.save_as_new(self._view.monitor.config)
+        if self._view.live is not None:
+            self._connect_controller.save_as_new(self._view.live.config)
 
     def sign_in(self) -> None:
         """Open the Connect dialog for new credentials of the shown live cluster, if any. Return without waiting."""
-        if self._view.monitor is not None:
-            self._connect_controller.sign_in_again(self._view.monitor.config)
+        if self._view.live is not None:
+            self._connect_controller.sign_in_again(self._view.live.config)

@@ -34,7 +34,6 @@ from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
@@ -111,7 +110,7 @@ class GraphCanvas(QWidget):
         self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
         self.pointed_ns: int | None = None
         self.notes: Sequence[Note] = ()
-        self.data = VisibleData((), self.scale, 0, view.state)
+        self.data = VisibleData((), self.scale, 0, view.latest)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._loader = SampleLoader(tasks, self.redraw)
         self._style = GraphStyle(view.theme, self._measures, view.times, view.names, {}, (), ())
@@ -120,6 +119,7 @@ class GraphCanvas(QWidget):
         self._graph_px = 100
         self._lanes_px = self._graph_count = self.gutter = 0
         self._drawn_ns = 0
+        self._held_ns: int | None = None  # where the axis ends while a time is selected
         self._is_stale = False
         self.stack: GraphStack | None = None
         self.shown.changed.connect(self.heights_changed)
@@ -131,6 +131,7 @@ class GraphCanvas(QWidget):
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.navigator.time_selected.connect(self._show_selected_time)
+        view.navigator.arrived.connect(self._fill_tables)
         view.node_changed.connect(self._show_node)
 
     # Which graphs
@@ -152,23 +153,20 @@ class GraphCanvas(QWidget):
         self.redraw()
 
     def show_incident(self, focus: IncidentFocus | None) -> None:
-        """Show the time range, the graphs and the marks of an incident; None for the user's own graphs again.
+        """Show the graphs and the marks of an incident; None for the user's own graphs again.
 
         It lasts until the next call, also through the jumps of a replay.
         """
         if focus is not None and (self.focus is None or self.focus.incident.key != focus.incident.key):
             self.shown.show_all_lines()  # a hidden line may be the one that explains it
-        had_range, self.shown.focus = self.focus and self.focus.range_ns, focus
-        if had_range or (focus and focus.range_ns):
-            self._select_focus()
+        self.shown.focus = focus
         self.heights_changed.emit()
 
-    def _select_focus(self) -> None:
-        if self.focus is None or self.focus.range_ns is None:
-            self.range.reset()
-        else:
-            (since_ns, until_ns), replay = self.focus.range_ns, self.view.replay
-            self.range.select(max(since_ns, 0 if replay is None else replay.first_ns) / NS, until_ns / NS)
+    def zoom_to(self, since_ns: int, until_ns: int) -> None:
+        """Show a time range in epoch nanoseconds, moved so that it does not end after the data."""
+        excess_ns = max(0, until_ns - self.view.end_ns - NS)
+        first_ns = min(self._loader.first_ns or 0, self.pinned_ns or since_ns)
+        self.range.select(max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS)
 
     # Layout
 
@@ -237,7 +235,7 @@ class GraphCanvas(QWidget):
             return 0
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
-        texts = {*map(names.of, (*self.view.state.members, *(line.name for line in lines)))}
+        texts = {*map(names.of, (*self.view.latest.members, *(line.name for line in lines)))}
         texts |= {f"from {names.of(line.sender)}" for line in lines if line.sender}
         widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
@@ -251,8 +249,8 @@ class GraphCanvas(QWidget):
 
     @property
     def known_s(self) -> SpanS:
-        """The time of the first data and the view's current time, in seconds since the epoch."""
-        return self._first_s(), self.view.now_ns / NS
+        """The time of the first data and of the last, in seconds since the epoch."""
+        return self._first_s(), self.view.end_ns / NS
 
     @property
     def is_loading(self) -> bool:
@@ -270,10 +268,10 @@ class GraphCanvas(QWidget):
             return
         period_ns = _REDRAW_NS
         # The nodes show their lag too, and the two values must agree.
-        if _lags(view.state) == _lags(self.data.state):
+        if _lags(view.latest) == _lags(self.data.state):
             steps = _CALM_STEPS if view.is_calm else max(1, round(self.scale.width_px))
             period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // steps))
-        if self._is_stale or abs(view.now_ns - self._drawn_ns) >= period_ns:
+        if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
             self._update(view.source)
 
     def redraw(self) -> None:
@@ -299,12 +297,18 @@ class GraphCanvas(QWidget):
         return self.view.navigator.selected_ns
 
     def _show_selected_time(self) -> None:
-        """Draw it. If the cards show that time, it is brought into view."""
+        """Hold the axis while a time is selected, and bring that time into view."""
+        at_ns, half_ns = self.pinned_ns, self.scale.span_ns // 2
+        self._held_ns = None if at_ns is None else max(at_ns, self._held_ns or self._drawn_ns)
+        if at_ns is not None and not self.visible_time(at_ns) and self.range.selected is not None:
+            self.range.select((at_ns - half_ns) / NS, (at_ns + half_ns) / NS)
         self.redraw()
-        if self.view.is_replay and self.focus is None and (at_ns := self.pinned_ns) is not None:
-            start_s, end_s = self.range.visible(self.view.now_ns, self._first_s(), self._plot_px)
-            if not (start_s <= at_ns / NS <= end_s or self.range.is_whole):
-                self.range.select(at_ns / NS - (end_s - start_s) / 2, at_ns / NS + (end_s - start_s) / 2)
+
+    def _visible_s(self, width: int) -> SpanS:
+        at_ns, length_ns = self.pinned_ns, self.range.shown_length_s * NS
+        if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:
+            self._held_ns = at_ns + length_ns // 2
+        return self.range.visible(self._held_ns or self.view.end_ns, self._first_s(), width)
 
     def visible_time(self, at_ns: int | None) -> int | None:
         """Return `at_ns` (epoch nanoseconds) if it is in the visible range, including both ends; otherwise None."""
@@ -332,11 +336,9 @@ class GraphCanvas(QWidget):
         before, self._path = self._path, None if source is None else source.recording_path
         self._loader.open(self._path)
         self.pointed_ns = None
-        self.range.recorded = (source.first_ns / NS, source.last_ns / NS) if isinstance(source, Replay) else None
-        if self._path is None or self._path != before:  # a cluster and its past have the same range
-            self.range.begin(is_file=self.view.is_file)
-        if self.focus is not None:
-            self._select_focus()
+        if self._path is None or self._path != before:  # the range stays after signing in again
+            replay, self._drawn_ns = self.view.replay, self.view.end_ns
+            self.range.begin((replay.first_ns / NS, replay.last_ns / NS) if replay else None)
         self._show_selected_time()
 
     def _show_node(self) -> None:
@@ -348,23 +350,24 @@ class GraphCanvas(QWidget):
         source = self.view.source
         if source is None:
             return 0.0
-        known_ns = start_of(source.series, self.view.now_ns)
+        known_ns = start_of(source.series, self.view.end_ns)
         return min(known_ns, self._loader.first_ns or known_ns) / NS
 
     def _update(self, source: ClusterSource) -> None:
-        view, now_ns = self.view, self.view.now_ns
+        view, now_ns = self.view, self.view.end_ns
         self._drawn_ns = now_ns
         width, focus = self._plot_px, self.focus
-        self.range.recorded = (source.first_ns / NS, source.last_ns / NS) if isinstance(source, Replay) else None
-        start_s, end_s = self.range.visible(now_ns, self._first_s(), width)
+        start_s, end_s = self._visible_s(width)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._loader.request(view, source, self.scale)
         keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
-        self.selection.update_source(keys, view.state)
+        self.selection.update_source(keys, view.latest)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
-        self.shown.follower = view.node if has_graphs and view.node != view.health.leader and focus is None else None
-        self.lanes.update(periods, view.health, self.scale, None if focus is None else focus.incident)
+        self.shown.follower = (
+            view.node if has_graphs and view.node != view.latest_health.leader and focus is None else None
+        )
+        self.lanes.update(periods, view.latest_health, self.scale, None if focus is None else focus.incident)
         if self.lanes_px != self._lanes_px or len(self.shown.wanted) != self._graph_count:
             self._lanes_px, self._graph_count = self.lanes_px, len(self.shown.wanted)
             self.heights_changed.emit()
@@ -394,32 +397,18 @@ class GraphCanvas(QWidget):
         self.updated.emit()
 
     def _visible_data(self, periods: Sequence[Period]) -> VisibleData:
-        view, focus = self.view, self.focus
-        if focus is not None and focus.range_ns is not None:
-            # It is shown whole, also the part after the time of a replay.
-            now_ns = max(self._drawn_ns, periods[-1].until_ns)
-            since_ns, outage = focus.incident.since_ns, focus.incident.outage
-            since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
-            focus_s = since_ns / NS, (focus.incident.over_ns or now_ns) / NS
-            data = VisibleData(periods, self.scale, now_ns, view.state, focus_s=focus_s, pointed_ns=self._read_ns)
-            return data._replace(affected=focus.incident.nodes)
-        if view.replay is not None:  # the selected time changes nothing that is drawn
-            end_ns, selected = view.replay.last_ns, self.range.selected
-            data = VisibleData(
-                periods, self.scale, end_ns, view.state, "", selected, self._read_ns, self.shown.follower
-            )
-            return data._replace(placeholder=graph_placeholder)
-        stopped = "no leader" if view.health.has_leader is False else "writes stopped"
+        view = self.view
+        stopped = "no leader" if view.latest_health.has_leader is False else "writes stopped"
         return VisibleData(
             periods,
             self.scale,
             self._drawn_ns,
-            view.state,
-            stopped if view.health.writes is Writes.STOPPED else "",
+            view.latest,
+            stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
             self.range.selected,
             self._read_ns,
             self.shown.follower,
-            blind_since_ns(view.state),
+            blind_since_ns(view.latest) if view.live else None,
             placeholder=graph_placeholder,
         )
 
@@ -434,7 +423,7 @@ class GraphCanvas(QWidget):
             for note in self.notes
             if self.visible_time(note.at_ns)
         ]
-        states = (view.state, *(period.state for period in periods))
+        states = (view.latest, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
         shaded = bands(periods, scale.since_ns, scale.until_ns)
         return GraphStyle(
@@ -458,16 +447,14 @@ class GraphCanvas(QWidget):
         self._fill_tables()
 
     def _fill_tables(self) -> None:
-        view, at_ns = self.view, self._read_ns
-        zone = clock_style(view.times)
-        is_present = self.range.selected is None and not (view.is_replay or view.is_paused)
-        when = ("now" if is_present else "last") if at_ns is None else f"at {point_text(at_ns, zone)}"
-        if self._read_ns is not None and count_days(zone, self._read_ns, view.present_ns) > 1:
-            when = f"{day_text(self._read_ns, zone)}\n{when}"
-        at_ns = at_ns or min(self.data.now_ns, self.scale.until_ns)
+        view, zone = self.view, clock_style(self.view.times)
+        at_ns = self._read_ns or min(self.data.now_ns, self.scale.until_ns)
+        when = f"at {point_text(at_ns, zone)}"
+        if count_days(zone, at_ns, view.end_ns) > 1:
+            when = f"{day_text(at_ns, zone)}\n{when}"
         leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
-        if at_ns == self._drawn_ns:
-            leader = view.health.leader
+        if at_ns == (self.pinned_ns or self._drawn_ns):
+            when, leader = "now" if view.is_present else when, view.health.leader
         self.labels.show_values(self.drawn, when, leader)
 
     # Drawing
@@ -499,10 +486,10 @@ class GraphCanvas(QWidget):
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
 
     def _paint_lanes(self, painter: QPainter) -> None:
-        view, theme, measures = self.view, self.view.theme, self._measures
-        is_past = self.data.blind_ns is not None and not view.is_replay
+        theme, measures = self.view.theme, self._measures
+        is_past = self.data.blind_ns is not None
         # Beside another time, the star of the present leader would look like a second one.
-        has_role = self.range.selected is None
+        has_role = self.range.selected is None and self.pinned_ns is None
         for number, lane in enumerate(self.lane_rows, 1):
             y = self.marks_px + number * measures.lane - BELOW_LINE_PX
             if lane is None:
@@ -523,13 +510,13 @@ class GraphCanvas(QWidget):
         if not self.view.has_graphs:  # the lanes are all there is
             return (None, *self.lanes.lanes[: 2 * _MAX_NODE_LANES])
         has_room = self.window().width() >= _NODE_LANES_WIDTH or self.focus is not None
-        has_few_nodes = 0 < len(self.view.state.nodes) <= _MAX_NODE_LANES
+        has_few_nodes = 0 < len(self.view.latest.nodes) <= _MAX_NODE_LANES
         return self.lanes.lanes if has_room and has_few_nodes and self.lanes.lanes else (None,)
 
     def _show_times(self) -> None:
         if self.stack is not None:
             self.stack.box.show_times((self.pointed_ns, self.pinned_ns), self.view.theme)
-            is_following = self.range.selected is None and not self.view.is_replay
+            is_following = self.range.selected is None and self.view.is_present
             pointed_ns, px = self.visible_time(self.pointed_ns), self._measures.axis
             self.flags = time_flags(self.view, self.scale, self.axis_area, px, pointed_ns, is_following=is_following)
             self.stack.axis.avoid([flag.place.adjusted(-4, 0, 4, 0) for flag in self.flags])

@@ -70,7 +70,7 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     ]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
     others = [graph for graph in graphs if not graph.key.startswith(METRIC)]
-    is_off = not metrics and off_since_ns(panel.view.state, Topic.CUSTOM_METRICS) is not None
+    is_off = not metrics and off_since_ns(panel.view.latest, Topic.CUSTOM_METRICS) is not None
     rows = [ListedGraph("", _METRICS_OFF)] if is_off else []
     for heading, listed in (("Custom metrics", metrics), ("More graphs", others)):
         if listed:
@@ -79,17 +79,14 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
 
 
 def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
-    return any(line.key in keys for line in panel.selection.graphs[key].definition.lines(keys, panel.view.state))
+    return any(line.key in keys for line in panel.selection.graphs[key].definition.lines(keys, panel.view.latest))
 
 
 def _past_text(panel: GraphsPanel) -> str:
-    """Return the time of the listed values if the visible range ends in the past, otherwise ""."""
+    """Return the time of the listed values unless they are the latest, otherwise ""."""
     until_ns, now_ns = panel.data.scale.until_ns, panel.data.now_ns
-    return (
-        f"Values at {row_time_text(until_ns, now_ns, clock_style(panel.view.times))}"
-        if until_ns < now_ns and panel.range.selected
-        else ""
-    )
+    at_ns = panel.visible_time(panel.pinned_ns) or (until_ns if until_ns < now_ns and panel.range.selected else None)
+    return "" if at_ns is None else f"Values at {row_time_text(at_ns, now_ns, clock_style(panel.view.times))}"
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
@@ -138,7 +135,9 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
         if not row.key:
             menu.addSeparator()
             continue
-        overview = graph_overview(panel.selection.graphs[row.key].definition, panel.data, keys)
+        overview = graph_overview(
+            panel.selection.graphs[row.key].definition, panel.data, keys, panel.visible_time(panel.pinned_ns)
+        )
         value = f"{overview.value}, {overview.note}" if overview.is_old else overview.value
         title = " ".join(row.title.split()).replace("&", "&&")
         action = menu.addAction(f"{title}\t{TURNED_OFF if overview.is_off else value}")
@@ -224,7 +223,7 @@ class GraphList(QTreeWidget):
             item.setForeground(_NAME, theme.text)
             if (graph := panel.selection.graphs.get(row.key)) is None:
                 continue
-            overview = graph_overview(graph.definition, panel.data, keys)
+            overview = graph_overview(graph.definition, panel.data, keys, panel.visible_time(panel.pinned_ns))
             sign, action = ("minus", "remove") if _is_in_view(panel, row.key) else ("plus", "add")
             item.setText(_VALUE, TURNED_OFF if overview.is_off else overview.value or "no data")
             item.setForeground(_VALUE, theme.text if overview.value and not overview.is_old else theme.text_tertiary)

@@ -66,17 +66,14 @@ class GraphsPanel(GraphCanvas):
         self.point(at_ns)
         self.pointed.emit(at_ns)
 
-    def unpin(self) -> None:
-        """Clear the time that the user has selected, for example with a click on a graph, in the whole window."""
-        self.view.navigator.select_time(None)
-
-    def _pin_at(self, at_ns: int) -> None:
+    def pin_at(self, at_ns: int) -> None:
+        """Select a time in epoch nanoseconds, as a click does."""
         self.view.navigator.select_time(at_ns)
         self.pinned.emit(at_ns)
 
     def _reset(self) -> None:
         if self.pinned_ns is not None:
-            self.unpin()
+            self.view.navigator.select_time(None)
             self.reset.emit()
         self.range.reset()
 
@@ -142,7 +139,7 @@ class GraphsPanel(GraphCanvas):
     def _click(self, box: Any, at: QPointF) -> None:
         """Pin a time, and select the event there."""
         at_ns, lane = box.place(at)
-        self._pin_at(self._sample_time(at_ns, at))
+        self.pin_at(self._sample_time(at_ns, at))
         if (number := self._event_at(at_ns, lane)) is not None:
             self.event_activated.emit(number)
 
@@ -151,15 +148,12 @@ class GraphsPanel(GraphCanvas):
         return graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Arrows move the selected time, and with Shift the range; plus and minus zoom, 0 and Escape reset."""
+        """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
-        is_own_range = self.range.selected is not None and not self.view.is_past_incident
         if key == Qt.Key.Key_Escape and self.shown.enlarged is not None:
             self.enlarge(None)
-        elif key == Qt.Key.Key_Escape and self.visible_time(self.pinned_ns):
-            self.unpin()
-        elif key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
+        elif key in (Qt.Key.Key_0, Qt.Key.Key_Home):
             self._reset()
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and not is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
@@ -167,7 +161,7 @@ class GraphsPanel(GraphCanvas):
             sample_ns = next((graph.sample_time(at_ns) for graph in self.graphs), at_ns)
             at_ns = sample_ns if abs(sample_ns - at_ns) < abs(step_ns) // 2 else at_ns
             self._point_at(None)
-            self._pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
+            self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
         elif (moved := range_after_key(key, view)) is not None:
             self.range.select(*moved)
         else:

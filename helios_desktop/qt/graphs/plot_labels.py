@@ -92,7 +92,7 @@ class PlotLabels(QObject):
         for placed, table in zip(drawn, self.tables, strict=False):
             graph, area = placed.graph, placed.area.toRect()
             self.title_of(graph).show_graph(graph)
-            if not graph.lines or (graph.is_off and not self._view.is_replay):
+            if not graph.lines or (graph.is_off and self._view.is_present):
                 table.hide()
                 continue
             left = area.right() + 1 + NAME_GAP_PX

@@ -68,25 +68,27 @@ class SampleLoader:
             source: The view's source, whose samples in memory are combined with the recorded samples.
             scale: The visible time range.
         """
-        now_ns = view.now_ns
+        now_ns = view.end_ns
         since_ns = start_of(source.series, now_ns)
         if self.first_ns is None:
-            since_ns = min((since_ns, *(spans[0].since_ns for spans in view.state.role_spans.values() if spans)))
+            since_ns = min((since_ns, *(spans[0].since_ns for spans in source.state.role_spans.values() if spans)))
         memory = period_in_memory(source, since_ns, now_ns)
-        if not view.is_replay and scale.since_ns >= since_ns:
+        if view.live is None:  # only the file has all incidents
+            self._load(scale.since_ns, scale.until_ns)
+            return self.periods or (memory,)
+        if scale.since_ns >= since_ns:
             self._clear()
             return (memory,)
-        end_ns = _NO_END if view.live is None else view.live.now_ns()
-        self._load(scale.since_ns, scale.until_ns if view.is_replay else min(scale.until_ns, since_ns), end_ns)
+        self._load(scale.since_ns, min(scale.until_ns, since_ns), now_ns)
         # Until the visible range is loaded, the time after an older one is not known to be without data.
         recorded = [period for period in self.periods if period.until_ns > scale.since_ns or not self.is_loading]
-        return combined(recorded, memory, is_replay=view.is_replay)
+        return combined(recorded, memory)
 
     def _clear(self) -> None:
         self._reading.cancel()
         self._range, self.periods, self.is_loading = (0, 0), (), False
 
-    def _load(self, since_ns: int, until_ns: int, end_ns: int) -> None:
+    def _load(self, since_ns: int, until_ns: int, end_ns: int = _NO_END) -> None:
         """Load this time range, unless it is known or being loaded.
 
         Args:

@@ -67,7 +67,7 @@ def time_flags(
         return point_text(at_ns, view.times, with_day=days > 1)
 
     if is_following:
-        add(scale.until_ns, text_of(view.now_ns) if view.is_paused else "now", theme.background, theme.text, 0)
+        add(scale.until_ns, "now", theme.background, theme.text, 0)
     selected_ns = view.navigator.selected_ns
     if selected_ns and scale.since_ns <= selected_ns <= scale.until_ns:
         add(selected_ns, text_of(selected_ns), theme.accent_fill, theme.on_accent)

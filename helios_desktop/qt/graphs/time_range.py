@@ -48,7 +48,7 @@ class VisibleRange(QObject):
     Attributes:
         length_s: The length while the range follows the present; `EVERYTHING` for all data.
         selected: Start and end of the selected range, in seconds since the epoch; None while following the present.
-        recorded: Start and end of a replay, in seconds since the epoch; None in the live view. The owner sets it.
+        recorded: Start and end of a recording, in seconds since the epoch; None for a live cluster.
     """
 
     changed = Signal()
@@ -81,15 +81,15 @@ class VisibleRange(QObject):
         """Whether all data is shown."""
         return self.selected is None and self.shown_length_s == EVERYTHING
 
-    def begin(self, *, is_file: bool) -> None:
-        """Clear the selected range for a new source. With `is_file`, show all data until the user chooses a length."""
-        self._opens_whole = is_file
+    def begin(self, recorded: SpanS | None) -> None:
+        """Clear the selected range for a new source. A recording is shown whole until the user chooses a length."""
+        self.recorded, self._opens_whole = recorded, True
         self.reset()
 
     @property
-    def has_chosen_length(self) -> bool:
-        """Whether the range follows the present with a length that the user has chosen, other than `EVERYTHING`."""
-        return self._room_s is None and self.selected is None and self.shown_length_s != EVERYTHING
+    def chosen_length_s(self) -> int | None:
+        """The length that the user has chosen; None for the default, for `EVERYTHING`, and in a selected range."""
+        return (self.shown_length_s or None) if self._room_s is None and self.selected is None else None
 
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
@@ -134,8 +134,6 @@ class VisibleRange(QObject):
                 return math.floor(end_s - known_s * (1 + _MARGIN_PX / columns)), math.ceil(end_s)
         elif length_s == EVERYTHING:
             return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
-        else:
-            end_s = self.recorded[1]
         step_s = length_s / columns
         end_s = math.ceil(end_s / step_s) * step_s
         return end_s - length_s, end_s

@@ -71,7 +71,7 @@ class GraphTitle(QWidget):
         self._value.setVisible(bool(self._value.text()))
         words = reading.detail if has_reading else "", *self._remarks(graph)
         self.caption.show_line(self._view.names.shorten("  ·  ".join(filter(None, words))))
-        self.turn_on.setVisible(graph.is_off and not self._view.is_replay)
+        self.turn_on.setVisible(graph.is_off and self._view.is_present)
         if definition.topic is not None:
             self._topics = [definition.topic]
             self.turn_on.setAccessibleName(f"Turn on {SUBSCRIPTIONS[definition.topic].name}")

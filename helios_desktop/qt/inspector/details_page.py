@@ -25,7 +25,6 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QW
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
-from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -86,7 +85,7 @@ class DetailsPage(QWidget):
     def __init__(self, view: ViewContext, title: str = "") -> None:
         super().__init__()
         self._view = view
-        self._drawn: tuple[int, Health, Theme, TimeStyle, int] | None = None
+        self._drawn: object = None
         self._messages: dict[str, str] = {}
         self.title = title
         self.subject = ""
@@ -117,11 +116,11 @@ class DetailsPage(QWidget):
     def refresh(self) -> None:
         """Rebuild a visible page with `make_body` if the shown time, health level, appearance or width has changed.
 
-        Outside a replay, the time counts in whole seconds. Call `redraw` after any other change.
+        In the present, the time counts in whole seconds. Call `redraw` after any other change.
         """
         view = self._view
         # Live, once a second is enough: laying out the text takes longer than everything else in the window.
-        now = view.now_ns if view.is_replay else view.now_ns // NS
+        now = view.now_ns // NS if view.is_present else (view.now_ns, view.missing)
         drawn = now, view.health.level, view.theme, view.times, self.width()
         if self.isVisible() and drawn != self._drawn:
             self._drawn = drawn
@@ -175,7 +174,7 @@ class DetailsPage(QWidget):
 
         The result is a clock time even if relative times are selected, so that the user can find it in a log.
         """
-        return short_time(at_ns, self._view.now_ns, clock_style(self._view.times))
+        return short_time(at_ns, self._view.end_ns, clock_style(self._view.times))
 
     def copy_text(self) -> None:
         """Copy the page as plain text."""

@@ -184,7 +184,7 @@ class EventDetails(DetailsPage):
     def _sample_text(self, message: Observation | None) -> str:
         if message is None:
             return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
-        return self.message(_OWN_MESSAGE, as_quoted(message, self._view.state.names_by_id).text, is_open=True)[1]
+        return self.message(_OWN_MESSAGE, as_quoted(message, self._view.latest.names_by_id).text, is_open=True)[1]
 
     def _origin_text(self) -> str:
         view, message = self._view, None if self._event is None else self._event.observation
@@ -195,7 +195,7 @@ class EventDetails(DetailsPage):
         if message is None:
             return ""
         at = time_text(message.received_ns, clock_style(view.times), digits=3)
-        return f"From {node_name_of(message.observer, view.state)} at {at}: {evidence_text(message)}"
+        return f"From {node_name_of(message.observer, view.latest)} at {at}: {evidence_text(message)}"
 
     async def _load(self, path: Path, number: int) -> None:
         """Read the related events. A live event can take a moment until it is written."""
@@ -220,7 +220,7 @@ class EventDetails(DetailsPage):
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
         view, rest = self._view, row.rest.rstrip(".")
         self.title = row.subject.rstrip(",.:;")
-        name = next((member for member in view.state.members if rest.startswith(member)), "")
+        name = next((member for member in view.latest.members if rest.startswith(member)), "")
         at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
         head = paragraph(as_sentence(rest, name)) if rest else ""
         head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
@@ -230,7 +230,7 @@ class EventDetails(DetailsPage):
         if event is None:
             return head + during
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
-        own = as_quoted(event.observation, view.state.names_by_id)
+        own = as_quoted(event.observation, view.latest.names_by_id)
         is_message = own.kind in _MESSAGES
         return "".join(
             (
@@ -249,7 +249,7 @@ class EventDetails(DetailsPage):
         )
 
     def _during(self, at_ns: int) -> str:
-        lasting = {incident.key for incident in self._view.state.open_incidents}
+        lasting = {incident.key for incident in self._view.latest.open_incidents}
         return "".join(
             link_line(
                 self._view.names.shorten(as_sentence(known.text(), next(iter(known.nodes), ""))),
@@ -263,14 +263,15 @@ class EventDetails(DetailsPage):
     def _advice(self, event: Event) -> list[Step]:
         """Return what to do about an incident that is still open."""
         view, incident = self._view, event.body
-        if view.is_replay or not isinstance(incident, Incident):
+        if view.live is None or not isinstance(incident, Incident):
             return []
         latest = next(
-            (other_incident for other_incident in view.state.open_incidents if other_incident.key == incident.key), None
+            (other_incident for other_incident in view.latest.open_incidents if other_incident.key == incident.key),
+            None,
         )
         if latest is None:
             return []
-        return advice.steps(latest, view.state, self.clock_text)
+        return advice.steps(latest, view.latest, self.clock_text)
 
     def _related(self, event: Event) -> str:
         found = self._recorded_related
@@ -280,7 +281,7 @@ class EventDetails(DetailsPage):
             self._number is not None
             and self._from_memory() is not None
             and source is not None
-            and not self._view.is_replay
+            and self._view.live is not None
         ):
             found = related_events(source.log, self._number) if is_recent or not found else found
         if not found:
@@ -291,19 +292,19 @@ class EventDetails(DetailsPage):
 
     def _evidence(self, event: Event, above: Observation | None) -> list[str]:
         view = self._view
-        sentences = " ".join(filter(None, (origin_text(event, view.state.server), happened_text(event, view.times))))
+        sentences = " ".join(filter(None, (origin_text(event, view.latest.server), happened_text(event, view.times))))
         found = []
         messages = {"own": event.observation}
         messages |= {f"{number}": observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
         keys: dict[Observation, str] = {}
         for key, observation in messages.items():
-            keys.setdefault(as_quoted(observation, view.state.names_by_id), key)
+            keys.setdefault(as_quoted(observation, view.latest.names_by_id), key)
         if above is not None:
             del keys[above]
         for observation, key in keys.items():
             is_line = observation.kind is Kind.LOG
             link, below = ("", "") if is_line else self.message(key, observation.text)
-            who = node_name_of(observation.observer, view.state)
+            who = node_name_of(observation.observer, view.latest)
             at = time_text(observation.received_ns, view.times)
             log_line = observation.text if is_line else ""
             found.append(DetailLine(who, evidence_text(observation), log_line, at, link, below))
@@ -312,7 +313,7 @@ class EventDetails(DetailsPage):
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
 
     def _facts(self, event: Event) -> str:
-        is_received = self._view.state.has_connections
+        is_received = self._view.latest.has_connections
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
@@ -323,7 +324,7 @@ class EventDetails(DetailsPage):
             ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
             ("Server time", event.timestamp),
             ("Node", event.node),
-            ("Source", title_of(event.observer, self._view.state)),
+            ("Source", title_of(event.observer, self._view.latest)),
         )
         return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or is_received])
 

@@ -71,10 +71,10 @@ class IncidentDetails(DetailsPage):
         if description is None:
             return self._present()
         short = view.names.shorten
-        is_open = not view.is_past_incident and description.incident.until_ns is None
+        is_open = view.is_present and description.incident.until_ns is None
         self.title = short(description.why or description.title)
         # The headline is about the present, and only about what matters most.
-        is_named = view.is_past_incident or (is_open and headline_covers(view.health, description.incident))
+        is_named = is_open and headline_covers(view.health, description.incident)
         marks = [
             DetailLine(time_text(mark.at_ns, description.zone), short(mark.what), short(mark.more))
             for mark in description.marks
@@ -93,7 +93,7 @@ class IncidentDetails(DetailsPage):
                 self._connectivity(description, is_open=is_open),
                 section("Evidence", *self._evidence(description.evidence)),
                 section("What to do", steps(description.steps, short)),
-                "" if view.is_past_incident else self._others(description) + self._blind_spot(),
+                self._others(description) + self._blind_spot() if view.is_present else "",
             )
         )
 
@@ -108,13 +108,16 @@ class IncidentDetails(DetailsPage):
 
     def _present(self) -> str:
         view = self._view
-        level = view.health.level
-        self.title = f"Why the {'health' if level is Health.UNKNOWN else 'cluster'} is {level.value}"
-        advice = [] if level is Health.HEALTHY or view.is_replay else cluster_steps(view.state, self.clock_text)
+        if view.missing:
+            self.title = view.missing
+            return ""
+        level, verb = view.health.level, "is" if view.is_present else "was"
+        self.title = f"Why the {'health' if level is Health.UNKNOWN else 'cluster'} {verb} {level.value}"
+        advice = [] if level is Health.HEALTHY or not view.is_present else cluster_steps(view.state, self.clock_text)
         return "".join(
             (
                 section("What to do", steps(advice, view.names.shorten)),
-                self._others(None),
+                self._others(None) if view.is_present else "",
                 self._blind_spot(),
                 section("Evidence", *self._evidence(list(self._reports()))),
             )

@@ -52,7 +52,7 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
-from helios_desktop.qt.wording.card_text import TURNED_OFF, uptime_value
+from helios_desktop.qt.wording.card_text import TURNED_OFF, indices_text, uptime_value
 from helios_desktop.qt.wording.connection_text import phase_text
 
 MAX_HISTORY: Final = 5
@@ -90,10 +90,10 @@ class NodeDetails(DetailsPage):
         self.subject = view.node or ""
         self.title = view.names.of(self.subject)
         node = state.nodes.get(self.subject)
-        self.test.setVisible(self._address() is not None and not view.is_replay)
+        self.test.setVisible(self._address() is not None and view.is_present)
         self.json.setVisible(node is not None and self._status(state) is not None)
-        if node is None:
-            return paragraph("", f"{self.title} is not a member at this time.")
+        if node is None or view.missing:
+            return paragraph("", view.missing or f"{self.title} is not a member at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
         sentence = state.role_word(member) if member.reason is None else member.reason.text
         if member.is_lost and member.label and member.label.lower() != member.reachability.value:
@@ -105,7 +105,7 @@ class NodeDetails(DetailsPage):
             for finding in view.health.findings
             if node.id in finding.nodes and finding.text not in sentence
         ]
-        advice = [] if view.is_replay else node_steps(node.id, state, self.clock_text)
+        advice = node_steps(node.id, state, self.clock_text) if view.is_present else []
         # Commands, addresses and raw messages keep the full names.
         shorten = view.names.shorten
         advice = [step._replace(what=shorten(step.what), why=shorten(step.why)) for step in advice]
@@ -261,8 +261,8 @@ class NodeDetails(DetailsPage):
         return (
             ("Role", lambda node: role_word(members[node.id]) if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
-            ("Commit index", lambda node: amount_text(node.commit_index)),
-            ("Last applied", lambda node: amount_text(node.last_applied)),
+            ("Commit index", lambda node: indices_text(node, self._view.state, self._view.health.leader)[0]),
+            ("Last applied", lambda node: indices_text(node, self._view.state, self._view.health.leader)[1]),
             ("Entries behind", lambda node: amount_text(node.lag)),
             ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
             ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),

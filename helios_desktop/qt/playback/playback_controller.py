@@ -110,11 +110,8 @@ class PlaybackController:
         )
 
     def go_to_note(self, note: Note) -> None:
-        """Seek to the bookmark's event if it has an event and a replay is shown; otherwise to its time."""
-        if note.event is not None and self._view.is_replay:
-            self._view.navigator.seek_event(note.event)
-        else:
-            self._view.navigator.seek(note.at_ns)
+        """Select the time of a bookmark."""
+        self._graphs.pin_at(note.at_ns)
 
     def open(self, *paths: Path) -> None:
         """Open and show one recording, or log files and folders, in a task. Without `paths`, ask the user for files.
@@ -157,7 +154,7 @@ class PlaybackController:
 
     @property
     def _selected_range(self) -> Range | None:
-        is_selected = self._graphs.range.selected is not None and not self._view.is_past_incident
+        is_selected = self._graphs.range.selected is not None and self._view.navigator.incident is None
         return self._graphs.visible_ns() if is_selected else None
 
     def _write(self, open_dialog: Callable[[Range | None, Range | None, IncidentDescription | None], object]) -> None:

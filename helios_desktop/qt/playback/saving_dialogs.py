@@ -211,10 +211,13 @@ class SaveController:
         if source is None or recording_path is None:
             self._show_error("Nothing to save: nothing is recorded for this cluster.")
             return None
-        opened = self._view.replay if self._view.is_file else None
-        end_ns = source.now_ns() if opened is None else opened.last_ns
         choices = time_span_options(
-            end_ns, selected, view, self._view.times, is_opened=opened is not None, description=description
+            self._view.end_ns,
+            selected,
+            view,
+            self._view.times,
+            is_opened=self._view.live is None,
+            description=description,
         )
         path, write = default_path(source, kind.suffix), partial(write_from, recording_path)
         dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)

@@ -17,7 +17,7 @@ from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import RowButton
 from helios_desktop.qt.widgets.labels import ElidedLabel, Symbol, make_label, show_kind, show_text, show_tip
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, measure_text
-from helios_desktop.qt.wording.card_text import TURNED_OFF, Card, CardValue, cards_of
+from helios_desktop.qt.wording.card_text import AT_LEAST, TURNED_OFF, Card, CardValue, cards_of
 
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
 """If room is short, values leave all cards in this order. A click on a card shows them all."""
@@ -45,20 +45,22 @@ class NodeCards(QWidget):
         self._grid.setSpacing(GAP)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self.setAccessibleName("Nodes")
-        for changed in (view.appearance_changed, view.navigator.changed, view.node_changed):
+        for changed in (view.appearance_changed, view.node_changed):
             changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
         view = self._view
         cards = cards_of(view.state, view.health, view.now_ns, view.times)
+        if view.missing:
+            cards = [card._replace(state=view.missing) for card in cards]
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
         rows = -(-count // max(1, int(width / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))))
         columns = -(-count // rows)
         self._place(columns, [card.node for card in cards])
         room = width // columns - frame
         labels = _fitting_labels(cards, room) if rows <= _MAX_FULL_ROWS else None
-        colours = member_colours([*view.state.role_spans, *self.cards])
+        colours = member_colours([*view.latest.role_spans, *self.cards])
         for card in cards:
             colour = colours[card.node].dark if view.theme.name == "dark" else colours[card.node].light
             self.cards[card.node].show_card(card, QColor(colour), labels, room)
@@ -85,7 +87,9 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
     """Return the labels of the values that fit into `room` pixels on every card."""
     widths: dict[str, float] = {}
     for value in (value for card in cards for value in card.values):
-        text = measure_text(value.text, BODY, MEDIUM) + (GAP if value.is_off else 0)
+        # The sign comes and goes with each status, and must not push another value off the cards.
+        longest = AT_LEAST + value.text.removeprefix(AT_LEAST) if value.label in {"Commit", "Applied"} else value.text
+        text = measure_text(longest, BODY, MEDIUM) + (GAP if value.is_off else 0)
         widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text)
     for label in LEAVING_ORDER:
         if sum(width + 1 + PAD for width in widths.values()) - PAD > room:
@@ -151,7 +155,7 @@ class NodeCard(RowButton):
         """
         view, theme = self._view, self._view.theme
         self.setChecked(view.node == card.node)
-        drawn = card, colour, labels, room, view.names, view.is_replay
+        drawn = card, colour, labels, room, view.names, view.live is None
         if drawn == self._drawn:
             return
         self.card, self._drawn = card, drawn
@@ -163,7 +167,7 @@ class NodeCard(RowButton):
         values = [value for value in card.values if value.label in (labels or ())]
         for number, column in enumerate(self._values):
             column.setVisible(number < len(values))
-            column.setEnabled(not (view.is_replay and number < len(values) and values[number].is_off))
+            column.setEnabled(not (view.live is None and number < len(values) and values[number].is_off))
         for value, column in zip(values, self._values, strict=False):
             column.show_value(value, card.node)
         self._placeholder.show_line(card.cause)

@@ -270,7 +270,7 @@ def _scope_text(query: Query, view: ViewContext) -> str:
     if typed := filter_text(replace(chosen, since_ns=None, until_ns=None)):
         what += f" with “{typed if len(typed) <= _MAX_FILTER_LENGTH else typed[:_MAX_FILTER_LENGTH] + '…'}”"
     since, until = (
-        "" if at_ns is None else row_time_text(at_ns, view.now_ns, view.times)
+        "" if at_ns is None else row_time_text(at_ns, view.end_ns, view.times)
         for at_ns in (chosen.since_ns, chosen.until_ns)
     )
     when = f"{since} to {until}" if since and until else f"since {since}" if since else until and f"until {until}"

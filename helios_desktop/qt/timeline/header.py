@@ -170,7 +170,7 @@ class TimelineHeader(QWidget):
         self._apply(event_filter)
 
     def _typed(self, text: str) -> None:
-        state = self._view.state
+        state = self._view.latest
         found = completions(text, {"node": state.nodes, "source": state.observers})
         self._completions.setStringList(list(found))
         self._typing.start()
@@ -195,7 +195,7 @@ class TimelineHeader(QWidget):
         """Show the search field while it has a text or the focus, and the node that is selected."""
         nodes = self.filter.nodes or frozenset()
         self._search_line.setVisible(self.filter != EventFilter() or self._is_typing or self._has_message)
-        noun = "members" if self._view.state.server == "member" else "nodes"
+        noun = "members" if self._view.latest.server == "member" else "nodes"
         text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
         self.nodes.show_parts(self._view.names.of(text), "close" if nodes else "chevron_down")
         show_tip(self.nodes, "\n".join(sorted(nodes)))
@@ -208,7 +208,7 @@ class TimelineHeader(QWidget):
             return
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
-        for node in self._view.state.nodes:
+        for node in self._view.latest.nodes:
             menu.addAction(self._view.names.of(node).replace("&", "&&"), partial(self.choose_node, node))
         _open_below(self.nodes, menu)
 

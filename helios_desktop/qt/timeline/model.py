@@ -107,9 +107,7 @@ class TimelineModel(QAbstractListModel):
 
     def _lines(self) -> Iterator[Line]:
         zone, above = clock_style(self._view.times), None
-        replay = self._view.replay
-        known_ns = (self._view.now_ns,) if replay is None else (replay.first_ns, replay.last_ns)
-        ends_ns = (*known_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))
+        ends_ns = (self._view.end_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))
         has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
         for row, rows in self._groups:
             if has_days and (heading := day_heading(row, above, zone)):

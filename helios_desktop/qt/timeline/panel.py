@@ -14,6 +14,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.timeline.index import without_range
@@ -42,7 +43,7 @@ class TimelinePanel(QWidget):
     Args:
         view: Supplies the cluster or recording.
         tasks: Runs the loading and the exports.
-        chosen_ns: Returns start and end of the graphs' range if the user has chosen its length; otherwise None.
+        length_s: Returns the length of the graphs' range if the user has chosen it; otherwise None.
 
     Attributes:
         page: The loaded rows.
@@ -55,9 +56,9 @@ class TimelinePanel(QWidget):
     """The user wants to see this `Row`."""
     page_changed = Signal()
 
-    def __init__(self, view: ViewContext, tasks: Tasks, chosen_ns: Callable[[], SpanNs | None]) -> None:
+    def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
         super().__init__()
-        self._view, self._tasks, self._chosen_ns = view, tasks, chosen_ns
+        self._view, self._tasks, self._length_s = view, tasks, length_s
         self.pinned_ns: Callable[[], int | None] = lambda: None
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
@@ -112,8 +113,7 @@ class TimelinePanel(QWidget):
         """
         chosen, span_ns = self.header.filter, self._selected_ns or self._following_ns
         if span_ns is not None and chosen.since_ns is None and chosen.until_ns is None:
-            has_end = self._selected_ns is not None or self._view.is_replay
-            chosen = replace(chosen, since_ns=span_ns[0], until_ns=span_ns[1] if has_end else None)
+            chosen = replace(chosen, since_ns=span_ns[0], until_ns=span_ns[1] if self._selected_ns else None)
         return Query(self.header.chips.kinds, chosen)
 
     def incidents(self) -> Sequence[Incident]:
@@ -134,10 +134,7 @@ class TimelinePanel(QWidget):
         return event
 
     def show_source(self) -> None:
-        """Clear and reload the list if the view has another cluster or file. Call it after the source has changed.
-
-        A switch between the present and the past of one cluster keeps the rows.
-        """
+        """Clear and reload the list if the view has another cluster or file. Call it after the source has changed."""
         if self._origin != self._wanted_origin():
             self.page, self.totals = Page(), None
             self.page_changed.emit()
@@ -158,10 +155,18 @@ class TimelinePanel(QWidget):
         if self._origin != self._wanted_origin():
             self.reload()  # the recording has begun or ended
         if self._view.incident is None:  # the rows stay while the graphs show an incident
-            self._following_ns = self._chosen_ns()
+            self._follow_length()
         self._is_behind = self.is_loading
         if self._has_page and not self.is_loading and (self._origin[1] is not None or self.query != self._asked):
             self._load(Pager.held if self._is_held else Pager.followed)
+
+    def _follow_length(self) -> None:
+        length_s, end_ns, before = self._length_s(), self._view.end_ns, self._following_ns
+        is_new = length_s != (before and (before[1] - before[0]) // NS)
+        if is_new or self._view.is_present:
+            self._following_ns = (end_ns - length_s * NS, end_ns) if length_s else None
+        if is_new:
+            self._show_query()
 
     def show_range(self, span_ns: SpanNs | None) -> None:
         """List only the rows in the graphs' selected range: (start, end) in epoch nanoseconds, or None to clear it."""
@@ -225,9 +230,8 @@ class TimelinePanel(QWidget):
     # Loading
 
     def _wanted_origin(self) -> tuple[Path | None, ClusterSource | None]:
-        live = self._view.live
-        source = live or self._view.source
-        return None if source is None else source.recording_path, live
+        source = self._view.source
+        return None if source is None else source.recording_path, self._view.live
 
     def _open(self, path: Path | None) -> None:
         self.close_files()
@@ -241,7 +245,7 @@ class TimelinePanel(QWidget):
         if self._origin[1] is None or not self._has_page:
             return False
         is_scrolled = self.rows.verticalScrollBar().value() > 0
-        return self._view.is_paused or is_scrolled or self._is_reading or self.page.has_newer
+        return not self._view.is_present or is_scrolled or self._is_reading or self.page.has_newer
 
     @property
     def _is_reading(self) -> bool:
@@ -304,6 +308,7 @@ class TimelinePanel(QWidget):
         if query.filter == EventFilter():
             self.totals = {**page.counts, RowKind.ELECTIONS: page.elections}
         self.page_changed.emit()
+        self._view.show_periods(page.periods)
         self._show_status()
         if self._is_behind:
             self.refresh()
@@ -312,7 +317,7 @@ class TimelinePanel(QWidget):
         self.is_loading = False
         if isinstance(error, PatternError):
             self.header.show_message(str(error), is_error=True)
-            self.page, self._has_page = Page(incidents=self.page.incidents), False
+            self.page, self._has_page = Page(incidents=self.page.incidents, periods=self.page.periods), False
             self.model.show(())
             self._show_status()
             return
@@ -366,12 +371,6 @@ class TimelinePanel(QWidget):
                 self.rows.selectionModel().clear()
             self._load(Pager.newest, self.rows.scrollToTop)
 
-    def _show_newest(self) -> None:
-        if self._view.is_paused:
-            self._view.navigator.go_live()
-        else:
-            self.follow_present()
-
     def _show_new_incidents(self) -> None:
         self._view.open_node(None)
         self.header.clear()
@@ -420,7 +419,7 @@ class TimelinePanel(QWidget):
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
-        rows.newer.clicked.connect(self._show_newest)
+        rows.newer.clicked.connect(self.follow_present)
         rows.older.clicked.connect(lambda: self._load(Pager.older))
         rows.verticalScrollBar().valueChanged.connect(self._scrolled)
         rows.customContextMenuRequested.connect(self._show_menu)

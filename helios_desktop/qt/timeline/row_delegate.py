@@ -105,7 +105,7 @@ class RowDelegate(QStyledItemDelegate):
     def _time(self, row: Row) -> str:
         view = self._view
         if view.times is TimeStyle.RELATIVE:
-            return age_text((view.now_ns if view.live is None else view.live.now_ns()) - row.at_ns)
+            return age_text(view.end_ns - row.at_ns)
         return ("by " if row.is_by_then else "") + time_text(row.at_ns, view.times)
 
 

@@ -19,7 +19,7 @@ from helios_desktop.qt.commands.actions import (
     needs_demo,
     needs_live_cluster,
 )
-from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, Past, Paused, live_of
+from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, live_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
@@ -27,23 +27,21 @@ _IN_FRONT: Final = {
     OnStartPage: "this page",
     OnAllClusters: "this page",
     Live: "the cluster",
-    Paused: "the paused view",
-    Past: "the history",
     File: "the recording",
 }
 
 
 def action_context(view: ViewContext) -> ActionContext:
-    """Return a snapshot of what `view` shows (live, replay, demo), which decides which menu actions are enabled."""
-    source, monitor, shown = view.source, view.monitor, view.navigator.shown
-    is_incident = isinstance(shown, Live) and shown.incident is not None
+    """Return a snapshot of what `view` shows, which decides which menu actions are enabled."""
+    source, monitor, shown = view.source, view.live, view.navigator.shown
+    opened = "the incident" if view.navigator.incident else "the selected time" if view.navigator.selected else ""
+    in_front = opened if opened and isinstance(shown, Live) else _IN_FRONT[type(shown)]
     return ActionContext(
         is_watching=source is not None,
         is_connected=monitor is not None,
         has_history=source is not None and source.recording_path is not None,
-        is_replay=view.is_replay,
         has_live=live_of(shown) is not None,
-        in_front="" if shown == OnStartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],
+        in_front="" if shown == OnStartPage() else in_front,
         is_start_page=isinstance(shown, OnStartPage),
         is_demo=view.demo is not None,
         compares_data=monitor is not None and monitor.can_compare_data,
@@ -62,12 +60,12 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     yield Action(
         "view.hold",
         "&Pause",
-        lambda: navigator.go_live() if isinstance(navigator.shown, Paused) else navigator.pause(),
+        lambda: navigator.go_live() if navigator.selected else navigator.pause(),
         MenuSection.PAUSE,
         "Ctrl+P",
         "Pause the view. Recording continues.",
         needs=needs_connection,
-        is_on=lambda: view.is_paused,
+        is_on=lambda: navigator.selected is not None,
         synonyms="freeze hold stop",
     )
     yield Action(

@@ -158,7 +158,7 @@ class Banner(QFrame):
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        monitor, replay = self._view.monitor, self._view.replay
+        monitor, replay = self._view.live, self._view.replay
         self._notice, self._confirmation = "", None
         self._remarks = replay.remarks if replay else monitor.config.remarks if monitor else ()
 
@@ -209,20 +209,20 @@ class Banner(QFrame):
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
-        if view.source is None or view.is_past_incident or not view.state.has_connections:
+        if view.live is None or not view.latest.has_connections:
             return None
-        state = view.source.state
+        state = view.latest
         wanted = (observer for observer in active_observers(state) if not state.is_removed(observer))
-        problem = self._problems.update(wanted, view.source.now_ns())
-        if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
+        problem = self._problems.update(wanted, view.end_ns)
+        if problem is None or (view.latest_health.level is Health.UNKNOWN and view.is_present):
             return None
-        member = view.health.members.get(problem.observer.node or "")
+        member = view.latest_health.members.get(problem.observer.node or "")
         is_known = member is not None and member.is_lost and not needs_sign_in(problem.observer)
         return None if is_known else problem
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
         observer = problem.observer
-        needs_login, can_act = needs_sign_in(observer), self._view.monitor is not None
+        needs_login, can_act = needs_sign_in(observer), self._view.live is not None
         offered = []
         # An open connection cannot be opened again, and after too many logins only waiting helps.
         if (
@@ -235,13 +235,13 @@ class Banner(QFrame):
         if can_act and (needs_login or observer.connection.phase is Phase.REJECTED):
             offered.append(self.sign_in)
         self._show(
-            problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.now_ns)
+            problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.end_ns)
         )
-        self._details = _details(problem, self._view.now_ns)
+        self._details = _details(problem, self._view.end_ns)
 
     def _show_doubt(self) -> bool:
         """Say that this may be another cluster, and offer it a history of its own."""
-        doubt = None if self._view.monitor is None else self._view.monitor.doubt
+        doubt = None if self._view.live is None else self._view.live.doubt
         if doubt is None or doubt in self._dismissed_doubts:
             return False
         step = "It is recorded in the same history."
@@ -250,7 +250,7 @@ class Banner(QFrame):
 
     def _offer_to_drop(self) -> bool:
         """Offer to drop the address of a node that has left the cluster."""
-        monitor = self._view.monitor
+        monitor = self._view.live
         if monitor is None or len(monitor.config.addresses) < 2:
             return False
         names = {address.name for address in monitor.config.addresses} - self._dismissed
@@ -264,20 +264,21 @@ class Banner(QFrame):
 
     def _ask_for_gateways(self) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
-        view, source = self._view, self._view.monitor
+        view, source = self._view, self._view.live
         if source is None or len(source.config.addresses) > 1:
             return False
         only = next(
-            (observer for observer in active_observers(view.state) if observer.node and not observer.is_simulated), None
+            (observer for observer in active_observers(view.latest) if observer.node and not observer.is_simulated),
+            None,
         )
-        others = sorted_names(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
+        others = sorted_names(view.latest.nodes.keys() - observers_by_node(view.latest.observers.values()).keys())
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False
         if only.capabilities.lists_servers:
             return False
         if only.name != self._offered_gateway:
             self._offered_gateway = only.name
-            guessed = guess_gateways(source.config.addresses[0], only.node, view.state)
+            guessed = guess_gateways(source.config.addresses[0], only.node, view.latest)
             self.addresses.setText(", ".join(str(address) for address in guessed))
         cause = f"You see only {only.node}."
         step = view.names.shorten(f"Add the gateways of {names_text(others)}:")
@@ -312,7 +313,7 @@ class Banner(QFrame):
             return
         if not (self.add.isHidden() and self.drop.isHidden()):
             self._dismissed.add(self._offered_gateway)
-        if not self.save_as_new.isHidden() and (monitor := self._view.monitor) is not None and monitor.doubt:
+        if not self.save_as_new.isHidden() and (monitor := self._view.live) is not None and monitor.doubt:
             self._dismissed_doubts.append(monitor.doubt)
         if not self._notice:
             self._remarks = ()

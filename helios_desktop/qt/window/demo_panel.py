@@ -106,7 +106,7 @@ class DemoPanel(QWidget):
 
     def refresh(self) -> None:
         """Update the list of nodes and the duration of each fault."""
-        state, now_ns = self._view.state, self._view.now_ns
+        state, now_ns = self._view.latest, self._view.end_ns
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
         for node, button in self.nodes.items():
@@ -147,7 +147,7 @@ class DemoPanel(QWidget):
     @property
     def _present(self) -> ClusterState:
         """The state that faults act on, also while the view is paused."""
-        return self._view.state if self._view.source is None else self._view.source.state
+        return self._view.latest
 
     def _stopped_node(self) -> str | None:
         state = self._present
@@ -183,14 +183,14 @@ class DemoPanel(QWidget):
             self._send([{"fault": "start", "node": stopped}], lambda: self._since_ns.pop(("stop", stopped), None))
         elif leader is not None:
             stop = {"fault": "stop", "node": leader}
-            self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.now_ns}))
+            self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.end_ns}))
 
     def _toggle(self, fault: NodeFault, node: str = "") -> None:
         """Begin a fault, or end it; by default that of the selected node."""
         node = node or self._node
         key = fault.id, node
         if key not in self._since_ns:
-            self._send([fault.command(node)], lambda: self._since_ns.update({key: self._view.now_ns}))
+            self._send([fault.command(node)], lambda: self._since_ns.update({key: self._view.end_ns}))
             return
         commands: list[Command]
         if fault.end is not None:
@@ -206,7 +206,7 @@ class DemoPanel(QWidget):
     def _heal_all(self) -> None:
         """End all faults of the network, and start all nodes that are stopped."""
         stopped = {node for name, node in self._since_ns if name == "stop"}
-        stopped |= {member.id for member in self._view.state.health.members.values() if member.is_lost}
+        stopped |= {member.id for member in self._view.latest.health.members.values() if member.is_lost}
         commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
         # A node that was only partitioned runs already, which is no error.
         self._send(commands, self._since_ns.clear, is_strict=False)

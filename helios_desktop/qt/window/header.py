@@ -8,10 +8,9 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.state import ClusterState, assess
-from helios_desktop.core.model.formatting import age_text, clock_style, date_text, length_text, time_text
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import age_text, clock_style, length_text, row_time_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
@@ -21,6 +20,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import StateColours
@@ -80,7 +80,7 @@ class Header(QFrame):
         self.summary: Headline | None = None
         """What happened in the recording; None until that is known."""
         self._announced: object = None
-        self._announcement = ""
+        self._announcement = self._now = ""
         self._level = Health.UNKNOWN
         self.heading = Heading()
         self.cluster = ToolButton(kind="title", opens=True)
@@ -92,10 +92,10 @@ class Header(QFrame):
         self.domain = ElidedLabel("faint")
         """The domain that the names of the members leave out. It only gets the room that is left."""
         self._demo_buttons: tuple[ToolButton, ...] = ()
-        self.time = ToolButton()
-        """Shows the time of a pause or a replay. In the live view, it leads to the selected time."""
+        self.time = make_label()
+        """Shows the selected time."""
         self.live = ToolButton()
-        """Shows the connections; while the past is shown, the health of the live cluster."""
+        """Shows the connections; beside a selected time, how the cluster is now."""
         self.range = ToolButton(opens=True)
         self.pause = ToolButton()
         self.search = ToolButton("Search", "search")
@@ -109,9 +109,7 @@ class Header(QFrame):
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
-        view.navigator.changed.connect(self.refresh)
-        view.navigator.time_selected.connect(self.refresh)
-        view.incident_changed.connect(self._on_incident_changed)
+        view.incident_changed.connect(self.refresh)
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Add two buttons at the right of the headline, which are shown only for the demo.
@@ -129,35 +127,14 @@ class Header(QFrame):
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
 
-    def _on_incident_changed(self) -> None:
-        self._fit_height()
-        # The way back from a past incident comes last, beside the health of the present.
-        first = self._row.indexOf(self.time) + 2
-        is_last = self._view.is_past_incident
-        if is_last is not (self._row.indexOf(self.pause) == self._row.count() - 1):
-            for control, place in ((self.live, first), (self.pause, self._row.indexOf(self.range) + 2)):
-                self._row.removeWidget(control)
-                self._row.insertWidget(-1 if is_last else place, control)
-        self.refresh()
-
     def _fit_height(self) -> None:
         measures = measures_for(self.window().width())
-        self.setFixedHeight(measures.top_bar if self._view.is_past_incident else measures.header)
+        self.setFixedHeight(measures.header)
         self._bar.setFixedHeight(measures.top_bar)
-        self._below.setHidden(self._view.is_past_incident)
-
-    @property
-    def _is_past(self) -> bool:
-        return self._view.is_replay or self._view.is_past_incident
-
-    @property
-    def _follows_present(self) -> bool:
-        """Whether the button `pause` pauses. Otherwise it leads back to the present."""
-        return not (self._is_past or self._view.is_paused or self._is_zoomed())
 
     @property
     def _is_disconnected(self) -> bool:
-        monitor = self._view.monitor
+        monitor = self._view.live
         causes = (
             set()
             if monitor is None
@@ -167,12 +144,6 @@ class Header(QFrame):
         )
         return causes == {(Phase.CLOSED, Cause.ASKED)}
 
-    @property
-    def _present(self) -> ClusterHealth | None:
-        """The health of the live cluster while the user looks at its past; otherwise None."""
-        live = self._view.live if self._is_past or self._view.is_paused else None
-        return None if live is None else assess(live.state, live.now_ns())
-
     def refresh(self) -> None:
         """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
         view, source = self._view, self._view.source
@@ -180,22 +151,25 @@ class Header(QFrame):
             for button in self._demo_buttons:
                 button.hide()
             return
-        health, now_ns = view.health, view.now_ns
-        problem = self._problems.update(active_observers(view.state), now_ns)
-        headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
-        is_calm = health.level is Health.UNKNOWN and health.leader is not None  # logs prove no more than that
-        if is_calm and not view.is_past_incident and view.replay is not None and view.replay.warnings:
-            headline = headline._replace(text="No incident at this time, but the logs have warnings", duration="")
-        if self._is_disconnected and not view.is_paused:
+        health, now_ns = view.health, source.now_ns()
+        problem = self._problems.update(active_observers(source.state), now_ns)
+        headline = headline_of(source.state, view.latest_health, problem, now_ns)
+        if self._is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
-        if view.is_paused and not self._is_past:  # an old verdict must not look current
-            headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
-        level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm
-        if view.is_whole_recording:
-            headline, level = self.summary or Headline("Reading the recording…", "", ""), Health.HEALTHY
-        self._level = level = Health.UNKNOWN if self._is_disconnected else level
+        self._now = headline.text
+        if (past := view.past) is not None:
+            headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
+            if past.incident is None and health.leader and view.replay is not None and view.replay.warnings:
+                headline = headline._replace(text="No fault at this time, but the logs have warnings")
+        elif view.live is None:
+            headline = self.summary or Headline("Reading the recording…", "", "")
+            health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
+        elif self._is_disconnected:
+            health = ClusterHealth(headline=headline.text, detail=headline.sentence)
+        # A single gateway is no reason for alarm.
+        self._level = level = Health.HEALTHY if health.is_partial else health.level
         show_health(self, level)
-        is_plain = view.is_whole_recording or (level is Health.HEALTHY and health.is_partial)
+        is_plain = health.is_partial or view.missing
         colour = view.theme.healthy if level is Health.HEALTHY else self._band.emphasis
         self.heading.display(
             headline, "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level], colour
@@ -204,31 +178,21 @@ class Header(QFrame):
             self.headline = headline
             self.setAccessibleName(headline.text)
             self.setAccessibleDescription(headline.sentence)
-            show_tip(self, "" if view.is_whole_recording else health.text)
+            show_tip(self, health.text)
             self._announce(health)
         self._show_bar()
-        self._show_actions(health, problem)
+        self._show_actions(health, problem if view.is_present else None)
 
     def _announce(self, health: ClusterHealth) -> None:
         """Announce a new state, but not the figures that change while it lasts."""
         faults = [(finding.cause, finding.nodes) for finding in health.findings]
         observers = self._view.state.observers.values() if self._level is Health.UNKNOWN else ()
         logins = [observer.name for observer in observers if needs_sign_in(observer)]
-        state = self.summary if self._view.is_whole_recording else (self._level, health.leader, faults, logins)
+        state = (self._level, health.leader, faults, logins) if self._view.is_present else self.headline.text
         text = f"{self.headline.text}. {self.headline.sentence}"
-        if state != self._announced and text != self._announcement and self.headline.text:
+        if state != self._announced and text != self._announcement and self.headline.text != LOADING:
             self._announced, self._announcement = state, text
             announce(self, text)
-
-    def _offer_selected_time(self) -> None:
-        view, at_ns = self._view, self._view.navigator.selected_ns
-        is_held = self._is_past or view.is_paused
-        is_offered = not is_held and at_ns is not None and view.live is not None and bool(view.live.recording_path)
-        self.time.setEnabled(is_offered)
-        self.time.setVisible(is_offered or (is_held and not view.is_whole_recording))
-        if is_offered:
-            what = "Show the cluster at" if self.width() >= scaled(_DATE_FROM_PX) else "Show"
-            self.time.show_parts(f"{what} {time_text(at_ns or 0, clock_style(view.times))}", "arrow")
 
     def _show_bar(self) -> None:
         view, source = self._view, self._view.source
@@ -243,87 +207,83 @@ class Header(QFrame):
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
-        self._offer_selected_time()
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.description is None else "")
-        self.pause.setAccessibleName("Pause the view" if self._follows_present else "")
-        tip = f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})"
-        self.pause.setToolTip(tip if self._follows_present else "")
-        if view.description is not None and view.is_past_incident:
-            self._show_past_incident(view.description, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
-        elif view.is_replay:
-            at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
-            # In a small window, the health of the live cluster needs the room of the date.
-            has_date = self.width() >= scaled(_DATE_FROM_PX)
-            self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
-            self.pause.show_parts(self._view.wording.close if view.live is None else "Go live", "")
-            self.badge.show_text(
-                "RECORDING" if view.is_file else "REPLAY", view.theme.on_accent, view.theme.accent_fill
-            )
-        elif view.is_paused:
-            at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
-            self.time.show_parts(f"Paused at {at}" if self.width() >= scaled(_DATE_FROM_PX) else "", "pause")
-            self.pause.show_parts("Go live", "play")
+        self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
+        self._show_present()
+        band = self._band
+        if not view.is_present:
+            label = environment if view.live else "RECORDING"
+            self.badge.show_text(label, view.theme.on_accent, view.theme.accent_fill)
+        elif source.config.colour:
+            self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
+        elif is_production(environment):
+            fill = view.theme.mark if band.button == view.theme.surface else band.button
+            self.badge.show_text(environment, fill, band.text if band.fill != view.theme.background else band.emphasis)
         else:
-            connections = connection_summary(source.state, source.now_ns())
-            is_live = connections.level is Health.HEALTHY
-            text = "  ·  ".join(
-                filter(None, (connections.live_text or connections.text, source.state.not_understood_text))
-            )
-            self.live.show_parts(text, "dot" if is_live else "dot_outline")
-            self.pause.show_parts(*(("Reset zoom", "") if self._is_zoomed() else ("Pause", "pause")))
-        present = self._present
-        show_kind(self._bar, "past" if self._is_past else "")
-        show_kind(self.pause, "primary" if self._is_past else "")
-        show_health(self.live, present.level if present and present.level in _WRONG else Health.HEALTHY)
-        if present is not None or self._is_past:
-            self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")
-        self.live.setVisible(bool(self.live.text()))
-        tip = f"{recording_text(source)}\n{source.state.not_understood_text}".strip()
-        show_tip(self.live, tip if present is None else f"{self.live.text()}. {present.detail}")
-        if not self._is_past:
-            band = self._band
-            if source.config.colour:
-                self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
-            elif is_production(environment):
-                fill = view.theme.mark if band.button == view.theme.surface else band.button
-                self.badge.show_text(
-                    environment, fill, band.text if band.fill != view.theme.background else band.emphasis
-                )
-            else:
-                self.badge.show_text(environment, None, band.muted)
+            self.badge.show_text(environment, None, band.muted)
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
         self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
         self.search.show_parts("Search" if is_wide else "", "search")
 
-    def _show_past_incident(self, description: IncidentDescription, environment: str, *, is_wide: bool) -> None:
-        view = self._view
-        live = view.live
-        when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - description.span_ns[1])
-        self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
-        self.pause.show_parts(self._view.wording.close if live is None else "Go live")
-        self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
+    @property
+    def _step(self) -> tuple[str, Callable[[], None]]:
+        """The text of the button `pause`, and what it does."""
+        view, navigator = self._view, self._view.navigator
+        if navigator.selected is not None:
+            return "Go live" if view.live else "Show all", navigator.go_back
+        if self._is_zoomed():
+            return "Reset zoom", navigator.go_back
+        return ("Pause", navigator.pause) if view.live else (view.wording.close, navigator.close)
+
+    def _show_time(self, *, is_wide: bool) -> None:
+        view, at_ns, step = self._view, self._view.navigator.selected_ns, self._step[0]
+        at = (
+            ""
+            if at_ns is None
+            else row_time_text(at_ns, view.present_ns if is_wide else at_ns, clock_style(view.times))
+        )
+        show_text(self.time, f"as it was at {at}" if at and is_wide else at)
+        self.time.setVisible(bool(at))
+        self.pause.show_parts(step, "pause" if step == "Pause" else "")
+        self.pause.setToolTip(
+            f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})" if step == "Pause" else ""
+        )
+        show_kind(self._bar, "" if view.is_present else "past")
+        show_kind(self.pause, "" if view.is_present else "primary")
+
+    def _show_present(self) -> None:
+        view, live, health = self._view, self._view.live, self._view.latest_health
+        self.live.setVisible(live is not None)
+        show_health(self.live, health.level if health.level in _WRONG and not view.is_present else Health.HEALTHY)
+        if live is not None and view.is_present:
+            connections, unread = connection_summary(live.state, live.now_ns()), live.state.not_understood_text
+            text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
+            self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
+            show_tip(self.live, f"{recording_text(live)}\n{unread}".strip())
+        elif live is not None:
+            self.live.show_parts(f"Now: {self._now}", "")
+            show_tip(self.live, f"Now: {self._now}. {health.detail}")
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
-        is_live = not self._view.is_replay
-        is_lost = self._is_disconnected or (problem is not None and health.level is Health.UNKNOWN and is_live)
+        is_lost = self._is_disconnected or (problem is not None and health.level is Health.UNKNOWN)
         self.reconnect.setText("Connect" if self._is_disconnected else "Reconnect now")
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG
         wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)
         show_text(self.wait, wait)
         is_off = Topic.STATUS not in self.subscriptions.topics
-        is_unexplained = health.level is Health.UNKNOWN and not is_lost and not is_off
+        is_unexplained = health.level is Health.UNKNOWN and self._view.is_present and not (is_lost or is_off)
         for button, is_offered in (
             (self.turn_on, is_off),
             (self.wait, bool(wait)),
             (self.why, (is_wrong or is_unexplained) and not self._is_explained()),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
-            *((button, self._view.demo is not None) for button in self._demo_buttons),
+            *((button, self._view.demo is not None and self._view.is_present) for button in self._demo_buttons),
         ):
-            button.setVisible(is_offered and not (self._view.is_past_incident or self._view.is_whole_recording))
+            button.setVisible(is_offered)
 
     @property
     def _band(self) -> StateColours:
@@ -342,7 +302,7 @@ class Header(QFrame):
         self._below.setLayout(self._lower)
         self.setLayout(vbox(self._bar, self._below))
         self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
-        row = self._row = QHBoxLayout(self._bar)
+        row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         for button in (self.cluster, self.live):
             button.allow_shrinking()
@@ -360,9 +320,7 @@ class Header(QFrame):
             action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
-        navigator = self._view.navigator
-        self.pause.clicked.connect(lambda: navigator.pause() if self._follows_present else navigator.go_live())
-        self.time.clicked.connect(lambda: navigator.seek(navigator.selected_ns or 0))
+        self.pause.clicked.connect(lambda: self._step[1]())  # noqa: PLW0108 - the step changes
         self.why.clicked.connect(self.why_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)
@@ -394,11 +352,3 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
         sentence += " Latency is not monitored."
     names = short_names(state.members)
     return Headline(names.shorten(text), duration, names.shorten(sentence))
-
-
-def _ago_text(age_ns: int) -> str:
-    """Return `6 hours ago`, in the largest whole unit."""
-    for unit, minutes in (("day", 24 * 60), ("hour", 60), ("minute", 1)):
-        if (count := age_ns // (minutes * _MINUTE_NS)) > 0:
-            return f"{plural(count, unit)} ago"
-    return "just now"

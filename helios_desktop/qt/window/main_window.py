@@ -63,7 +63,7 @@ def window_settings() -> QSettings:
 
 
 class MainWindow(QMainWindow):
-    """A window for one cluster at a time, live or replayed. Create it on the loop of `loop.run`, after `load_fonts`.
+    """A window for one cluster at a time, live or recorded. Create it on the loop of `loop.run`, after `load_fonts`.
 
     Closing hides the window, and lets `wait_closed` return; then call `shut_down`.
 
@@ -235,7 +235,7 @@ class MainWindow(QMainWindow):
 
     def _follow_source(self) -> None:
         self._subscriptions.close()
-        if (monitor := self.view.monitor) is not None:
+        if (monitor := self.view.live) is not None:
             self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
@@ -251,12 +251,12 @@ class MainWindow(QMainWindow):
         self.panels.header.setVisible(page is self.panels)
         if page is self.start_page:
             self.start_page.take_focus()
-        self.commands.set_context(action_context(self.view))
         self._count_alerts()
-        if self.view.navigator.incident is None:
-            self.pacer.refresh()
-        else:
-            self.pacer.request_refresh()  # its panel and range are still to come, and the graphs are drawn once
+        self._follow_time()
+
+    def _follow_time(self) -> None:
+        self.commands.set_context(action_context(self.view))
+        self.pacer.refresh()
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
@@ -270,11 +270,7 @@ class MainWindow(QMainWindow):
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
         self._show_title()
-        self._moved(has_jumped=True)
-
-    def _moved(self, has_jumped: bool) -> None:
-        if has_jumped:
-            self.panels.show_jump()
+        self.panels.show_jump()
         self.pacer.request_refresh()
 
     # Input
@@ -289,14 +285,12 @@ class MainWindow(QMainWindow):
         event.accept()  # a window that refuses to close cancels a logout
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses the button with the focus, and Escape goes back one step, if nothing else used the key."""
+        """Enter presses the button with the focus, and Escape goes back, if nothing else used the key."""
         focused = QApplication.focusWidget()
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, QAbstractButton):
             focused.click()
         elif event.key() != Qt.Key.Key_Escape:
             super().keyPressEvent(event)
-        elif self.panels.side.isVisible() and not self.view.is_past_incident:
-            self.panels.side.close_page()
         else:
             self.view.navigator.go_back()
 
@@ -378,7 +372,8 @@ class MainWindow(QMainWindow):
         navigator, header = self.view.navigator, self.panels.header
         self.view.source_changed.connect(self._follow_source)
         navigator.changed.connect(self._follow_navigator)
-        navigator.moved.connect(self._moved)
+        self.view.time_changed.connect(self._follow_time)
+        self.view.incident_changed.connect(lambda: self.commands.set_context(action_context(self.view)))
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
         self.commands.explain(header.search, "palette.open")

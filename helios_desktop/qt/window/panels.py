@@ -29,7 +29,6 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
-from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -62,7 +61,7 @@ class Panels(QWidget):
     """
 
     why_requested = Signal()
-    """The user asked for the *Why?* page, which explains the cluster's health or the shown past incident."""
+    """The user asked for the *Why?* page, which explains the cluster's health at the shown time."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -72,14 +71,11 @@ class Panels(QWidget):
         self.header = Header(view, lambda: self.side.is_open("why"), lambda: self.charts.range.selected is not None)
         self.banner = Banner(view)
         self.nodes = NodeCards(view)
-        self.title = IncidentTitle(view)
         self.why = IncidentDetails(view, tasks)
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings, tasks)
         self.graph_actions = GraphActions(self.charts)
-        self.timeline = TimelinePanel(
-            view, tasks, lambda: self.charts.visible_ns() if self.charts.range.has_chosen_length else None
-        )
+        self.timeline = TimelinePanel(view, tasks, lambda: self.charts.range.chosen_length_s)
         self._peak = Peak()
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
@@ -88,7 +84,7 @@ class Panels(QWidget):
         self.faults = ToolButton("Other faults…", kind="filled")
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
-        self.side = SidePanel(view, settings, self._main)
+        self.side = SidePanel(settings, self._main)
         self.splitter = _splitter()
         self._graphs_pane, self._lists_pane = QWidget(), QWidget()
         self._column, self._lists = QVBoxLayout(self._main), QHBoxLayout(self._lists_pane)
@@ -97,7 +93,7 @@ class Panels(QWidget):
         self._connect_signals()
 
     def _show_source(self) -> None:
-        """Keep the selection between a cluster and its past, whose events have the numbers of the journal."""
+        """Keep the selection after signing in again, because the events have the numbers of the journal."""
         source = self._view.source
         if source is None or source.recording_path is None:
             self._deselect()
@@ -118,51 +114,33 @@ class Panels(QWidget):
     def _summarize(self) -> None:
         """Give the header what happened in a recording. A zoom or a filter does not change it."""
         charts, replay, totals = self.charts, self._view.replay, self.timeline.totals
-        if replay is None or not self._view.is_file:
+        if replay is None:
             return
         if not charts.is_loading and charts.range.is_whole:
             self._peak = peak_of(charts.selection.default_latency(charts.data))
         length_ns = replay.last_ns - replay.first_ns
-        summary = None if totals is None else summarize(totals, self.timeline.incidents(), self._peak, length_ns)
+        summary = None if totals is None else summarize(totals, self.timeline.page, self._peak, length_ns)
         self.header.summary = summary and summary._replace(text=self._view.names.shorten(summary.text))
         self.header.refresh()
 
-    def choose(self, number: int) -> None:
-        """Select the event with this number in the timeline and in the event details."""
+    def seek(self, number: int) -> None:
+        """Select the event with this number, and its time."""
         if number != self.selected:
             self.selected = number
             self.inspector.show_event(number)
         self.timeline.select(number)
-
-    def seek(self, number: int) -> None:
-        """Select an event in the timeline and the event details, and move a replay to the event's time.
-
-        The replay does not move while a past incident is shown. `number` is the event's number, not the index of
-        its row.
-        """
-        self.choose(number)
-        if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
-            self._view.navigator.seek_event(number)
+        if (event := self.timeline.read(number)) is not None:
+            self._view.navigator.select_time(event.at_ns)
 
     def _open_row(self, row: Row) -> None:
-        view, description = self._view, self._view.description
+        navigator, at_ns = self._view.navigator, None if row.is_lasting else (row.at_ns + row.until_ns) // 2
         if row.incident is not None:
-            view.navigator.open_incident(row.incident)
+            navigator.open_incident(row.incident, at_ns)
             return
         self.selected = row.event
-        view.navigator.select_time(row.at_ns)
+        navigator.select_time(at_ns)
         self.inspector.show_event(row.event, row)
         self.side.open("inspector")
-        if (
-            view.is_past_incident
-            and description is not None
-            and description.range_ns[0] <= row.at_ns <= description.range_ns[1]
-        ):
-            return
-        if row.event is not None:
-            view.navigator.seek_event(row.event)
-        elif view.is_replay:
-            view.navigator.seek(row.at_ns)
 
     def _open_sample(self, graph: GraphDefinition, line: GraphLine, sample: Point) -> None:
         def select(message: Observation) -> None:
@@ -188,15 +166,16 @@ class Panels(QWidget):
             page.add_action("Bookmark", commands["notes.bookmark"])
 
     def show_jump(self) -> None:
-        """Redraw the graphs and reset the banner's connection problems. Call it after a jump to another time."""
+        """Redraw the graphs and reset the banner's connection problems. Call it if the history was replaced."""
         self.banner.reset_problems()
         self.charts.redraw()
 
     def _show_connection(self) -> None:
         """Open the node with the worst connection, or else a message that was not understood, or else the leader."""
         view = self._view
-        if view.is_past_incident:
-            return  # the button is about the present, and the nodes of the view are not
+        if not view.is_present:
+            view.navigator.go_back()  # the button is about the present
+            return
         connections = connection_summary(view.state, view.now_ns)
         worst = None if connections.level is Health.HEALTHY else connections.worst
         unread = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
@@ -214,12 +193,6 @@ class Panels(QWidget):
         """Open the explanation of the health in the side panel."""
         self.why_requested.emit()
         self.header.refresh()
-
-    def _show_incident(self) -> None:
-        self.timeline.refresh()
-        if self.nodes.isHidden() is not self._view.is_past_incident:
-            self.nodes.setHidden(self._view.is_past_incident)
-            self._share_height()
 
     def close_files(self) -> None:
         """Close the files that the timeline and the graphs read. Call it when the window shuts down."""
@@ -314,8 +287,6 @@ class Panels(QWidget):
 
     def _deselect(self) -> None:
         self.selected = None
-        if not self._view.is_replay:  # there, the cards would jump to another time
-            self._view.navigator.select_time(None)
         self.inspector.show_event(None)
 
     def _clear_selection(self) -> None:
@@ -324,6 +295,10 @@ class Panels(QWidget):
         self.timeline.header.clear()
         self.timeline.show_range(None)
         if self.side.is_open("inspector"):
+            self.side.close_page()
+
+    def _close_side(self) -> None:
+        if not self.side.isHidden():
             self.side.close_page()
 
     def _side_closed(self, key: str) -> None:
@@ -340,7 +315,6 @@ class Panels(QWidget):
         column = self._column
         column.setContentsMargins(0, 6, 0, 0)
         column.setSpacing(0)
-        column.addWidget(self.title)
         column.addWidget(self.nodes)
         column.addSpacing(4)
         graphs = QVBoxLayout(self._graphs_pane)
@@ -371,11 +345,10 @@ class Panels(QWidget):
         self.splitter.installEventFilter(self)
         self.splitter.splitterMoved.connect(self._keep_split)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
-        view.incident_changed.connect(self._show_incident)
+        view.navigator.present_requested.connect(self._close_side)
         view.leaving_cluster.connect(self._clear_selection)
         view.source_changed.connect(self._show_source)
-        view.navigator.incident_opened.connect(self._deselect)  # the replay of the incident would select it again
-        view.navigator.event_reached.connect(self.choose)
+        view.navigator.incident_opened.connect(self._deselect)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)
@@ -394,7 +367,7 @@ class Panels(QWidget):
         self.timeline.page_changed.connect(lambda: self.charts.show_notes(self.timeline.page.notes))
         self.timeline.page_changed.connect(self._summarize)
         self.charts.updated.connect(self._summarize)
-        self.charts.event_activated.connect(self.seek)
+        self.charts.event_activated.connect(self.timeline.select)
         self.inspector.event_activated.connect(self.seek)
         self.timeline.row_opened.connect(self._open_row)
         self.timeline.rows.pointed.connect(self.charts.point)

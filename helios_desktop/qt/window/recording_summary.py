@@ -10,7 +10,9 @@ from helios_desktop.core.model.formatting import age_text, count_text, duration_
 from helios_desktop.core.model.incident import NOTICEABLE_S, Incident
 from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.hindsight import doubts
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.timeline.loader import Page
 from helios_desktop.qt.widgets.heading import Headline
 
 _SPIKE: Final = 10
@@ -41,14 +43,14 @@ def peak_of(graph: GraphRow) -> Peak:
     )
 
 
-def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak: Peak, length_ns: int) -> Headline:
+def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: int) -> Headline:
     """Return the headline of a whole recording, with the remaining facts in its explanatory sentence.
 
-    The headline names the outages or the worst notable incident, else a latency spike, else the counts.
+    The headline names the outages or the worst notable incident, else a gap or a latency spike, else the counts.
 
     Args:
         counts: The number of rows per kind in the whole timeline.
-        incidents: All incidents of the recording.
+        page: Any page of the timeline, for the incidents and the periods.
         peak: The peak of the latency graph.
         length_ns: The duration of the recording.
     """
@@ -60,9 +62,10 @@ def summarize(counts: Mapping[RowKind, int], incidents: Sequence[Incident], peak
     }
     counted = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
     totals = names_text(counted) if counted else ""
-    text, lasted, cause = _worst(incidents)
-    text = text or (peak.text if peak.is_spike else totals or "No incident was recorded")
-    rest = [f"{fact}." for fact in (cause, totals, peak.text) if fact and fact != text]
+    text, lasted, cause = _worst(page.incidents)
+    notable = [*doubts(page.periods), peak.text if peak.is_spike else "", totals]
+    text = text or next(filter(None, notable), "No incident was recorded")
+    rest = [f"{fact}." for fact in dict.fromkeys((cause, totals, *notable, peak.text)) if fact and fact != text]
     return Headline(text, f"{lasted}in a recording of {age_text(length_ns)}", " ".join([*rest, _HINT]))
 
 

@@ -3,13 +3,12 @@
 from typing import Final
 
 from PySide6.QtCore import QSettings, Qt, Signal
-from PySide6.QtGui import QFont, QHideEvent, QKeyEvent
+from PySide6.QtGui import QFont, QHideEvent
 from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QSplitter, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
 from helios_desktop.qt.window.demo_panel import DemoPanel
@@ -27,7 +26,6 @@ class SidePanel(QFrame):
     """The panel at the right, with one page at a time. `add` the pages first; it is hidden until a page is opened.
 
     Args:
-        view: Says whether a past incident is shown, which changes what Escape does.
         settings: Stores the width that the user selected.
         beside: The content at the left. It is hidden while the panel is open in a window too narrow for both.
 
@@ -38,9 +36,8 @@ class SidePanel(QFrame):
     closed = Signal(str)
     """The user closed the page with this key."""
 
-    def __init__(self, view: ViewContext, settings: QSettings, beside: QWidget) -> None:
+    def __init__(self, settings: QSettings, beside: QWidget) -> None:
         super().__init__()
-        self._view = view
         self._beside = beside
         self._settings = settings
         self._pages: dict[str, Page] = {}
@@ -107,13 +104,6 @@ class SidePanel(QFrame):
         """Show the widget beside the panel again."""
         super().hideEvent(event)
         self.fit_to_window(self.window().width())
-
-    def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Escape closes the panel. On the description of a past incident, the window takes it, to leave that."""
-        if event.key() == Qt.Key.Key_Escape and not (self._view.is_past_incident and self.is_open("why")):
-            self.close_page()
-        else:
-            super().keyPressEvent(event)
 
     def forget_width(self) -> None:
         """Forget the width that the user selected."""

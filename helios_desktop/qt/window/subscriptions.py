@@ -168,7 +168,7 @@ class SubscriptionsButton(ToolButton):
     @property
     def monitor(self) -> Monitor | None:
         """The monitor of the shown cluster; None unless it is live and all its servers support subscriptions."""
-        source = self._view.monitor
+        source = self._view.live
         if source is None:
             return None
         observers = source.state.observers.values()

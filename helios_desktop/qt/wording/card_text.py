@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.leader import is_reported_stopped
+from helios_desktop.core.cluster.health.nodes import SAME_PERIOD_NS
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import (
@@ -25,6 +26,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 
 TURNED_OFF: Final = "Turned off"
+AT_LEAST: Final = "≥\N{NO-BREAK SPACE}"
 SEPARATOR: Final = "  ·  "
 _DAY_NS: Final = 86_400 * NS
 _UPTIME_VALID_NS: Final = 35 * NS
@@ -168,8 +170,9 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
     else:
         yield CardValue("Term", _count(node.term), is_old)
         if state.reports_replication:
-            yield CardValue("Commit", _count(node.commit_index), is_old)
-            yield CardValue("Applied", _count(node.last_applied), is_old)
+            commit, applied = indices_text(node, state, None if is_old else state.health.leader)
+            yield CardValue("Commit", commit, is_old)
+            yield CardValue("Applied", applied, is_old)
         if role is Role.LEADER and state.reports_replication:
             status = observer.report.status
             yield CardValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
@@ -191,6 +194,22 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         yield CardValue("Database", size_text(size), is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS)
     elif report.status is not None and report.status.value.version:
         yield CardValue("Version", report.status.value.version, is_old)
+
+
+def indices_text(node: NodeState, state: ClusterState, leader: str | None) -> tuple[str, str]:
+    """Return the commit index and the applied index of a node, given the id of the cluster's `leader`.
+
+    Reports have different ages, so the figures of an older one are shown as lower bounds if they would look wrong: a
+    leader behind its follower (Raft paper §5.3), or a follower that is further behind than its lag.
+    """
+    commit_index, led, sign = node.commit_index, state.nodes.get(leader or ""), ""
+    if commit_index is not None and led is node:
+        commit_index = max(other.commit_index or 0 for other in state.nodes.values() if other.term == node.term)
+        sign = "" if commit_index == node.commit_index else AT_LEAST
+    elif commit_index is not None and led is not None and node.lag is not None:
+        is_older = (led.reported_ns or 0) - (node.reported_ns or 0) > SAME_PERIOD_NS
+        sign = AT_LEAST if is_older and commit_index + node.lag < (led.commit_index or 0) else ""
+    return sign + _count(commit_index), UNKNOWN if node.last_applied is None else sign + _count(node.last_applied)
 
 
 def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> CardValue:

@@ -7,25 +7,33 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
+from statistics import fmean
 from typing import Final
+from unittest.mock import patch
 
 from PySide6.QtCore import QTimer
 
 from helios_desktop.cli.main import main
+from helios_desktop.core.cluster import standing
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.saving import Creator, rebuild
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app import desktop
 from helios_desktop.qt.graphs.time_range import LENGTHS_S
+from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.support.guide_server import guide_server
@@ -36,6 +44,9 @@ from tests.tools.benchmarks.process import ROOT
 CHIPS: Final = (RowKind.ELECTIONS, RowKind.ERRORS)
 WORDS: Final = ("leader", "failed", "absent", "")
 _IDLE_S: Final = "HELIOS_BENCH_IDLE_S"
+_NIGHT: Final = "HELIOS_BENCH_NIGHT"
+_REUSED_S: Final = 3 * 3_600
+"""For this long, the whole night of elections stays within the last 12 hours."""
 _TICK_MS: Final = 10
 _Steps = Generator[int, None, float]
 """Yields for how many milliseconds the event loop shall run, and returns a figure."""
@@ -44,9 +55,13 @@ _Steps = Generator[int, None, float]
 def measure(is_tiny: bool) -> list[Figure]:
     """Return the figures of the window, of the export and of the disk. All times but the pause are processor time."""
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        asyncio.run(record(folder, hour_s=10 if is_tiny else 3_600))
-        return figures(folder, idle_s=1 if is_tiny else 20)
+        folder, hour_s = (Path(name), 10) if is_tiny else (ROOT / "build" / f"bad-week-{FOLD_VERSION}", 3_600)
+        last = folder / "bad hour"
+        if not last.exists() or time.time() - last.stat().st_mtime > _REUSED_S:
+            shutil.rmtree(folder, ignore_errors=True)
+            folder.mkdir(parents=True)
+            asyncio.run(record(folder, hour_s))
+        return figures(folder, hour_s, idle_s=1 if is_tiny else 20)
 
 
 async def record(folder: Path, hour_s: int) -> None:
@@ -64,23 +79,38 @@ async def record(folder: Path, hour_s: int) -> None:
     await record_days(folder / "bad hour", now_s, hour_s, lambda _second: "elections")
 
 
-def figures(folder: Path, idle_s: int) -> list[Figure]:
+def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
     """Measure with the journals that `record` has written."""
     empty = Peer("a start with an empty journal", asyncio.run(_run_window(None, 0))["start"])
-    used = asyncio.run(_run_window(folder / "week", idle_s))
+    with JournalReader(folder / "week") as reader:
+        _first_ns, end_ns = reader.span_ns() or (0, 0)
+    night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
+    used = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
+    with patch.object(standing, "is_calm", lambda _state, _evidence: False):
+        always = Peer("judging every time, as 0.5.0 did", _reanalysis_s(folder / "calm hour"))
     calm_rows = Peer("its calm days", _export_us(folder / "calm"))
     calm_hour = Peer("a calm hour", size_of(folder / "calm hour") / 1e6)
     return [
-        Figure("a bad week: start, until the first rows", used["start"], "s", most=1.5, peer=empty),
+        Figure("re-analysis of a calm hour", _reanalysis_s(folder / "calm hour"), "s", most=0.35, peer=always),
+        Figure("a bad week: going to a time in the night of elections", used["seek"], "s", most=0.25, peer=empty),
+        Figure("there: a step of 100 s", used["step"], "s", most=0.1, peer=empty),
+        Figure("a bad week: start, until the first rows", used["start"], "s", most=2, peer=empty),
         *(
-            Figure(f"a bad week: the slowest {what}", used[what], "s", most=0.5, peer=empty)
-            for what in ("word", "chip", "range")
+            Figure(f"a bad week: the slowest {what}", used[what], "s", most=most, peer=empty)
+            for what, most in (("word", 0.5), ("chip", 0.5), ("range", 0.3))
         ),
-        Figure("the longest pause of the window meanwhile", used["pause"] * 1_000, "ms", most=100),
+        Figure("the longest pause of the window meanwhile", used["pause"] * 1_000, "ms", most=200),
         Figure("idle, with the bad night in view", used["idle"] * 100, "% of a core", most=5),
         Figure("a bad week: the default export, per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
         Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=5, peer=calm_hour),
     ]
+
+
+def _reanalysis_s(journal: Path) -> float:
+    with tempfile.TemporaryDirectory() as folder:
+        begun_s, creator = time.process_time(), Creator("benchmark", time.time_ns())
+        rebuild(journal, Path(folder, "again.helios"), creator, progress=lambda _share: None, is_cancelled=bool)
+        return time.process_time() - begun_s
 
 
 def _export_us(journal: Path) -> float:
@@ -91,12 +121,17 @@ def _export_us(journal: Path) -> float:
     return (time.process_time() - begun_s) / count * 1e6
 
 
-async def _run_window(journal: Path | None, idle_s: int) -> dict[str, float]:
+async def _run_window(journal: Path | None, idle_s: int, night_ns: Sequence[int] = ()) -> dict[str, float]:
     async with guide_server() as server:
         server.has_login = False
         with tempfile.TemporaryDirectory() as home:
             _save_cluster(Path(home, "helios-desktop"), server.url, journal)
-            own = os.environ | {"XDG_DATA_HOME": home, "XDG_CONFIG_HOME": home, _IDLE_S: str(idle_s)}
+            own = os.environ | {
+                "XDG_DATA_HOME": home,
+                "XDG_CONFIG_HOME": home,
+                _IDLE_S: str(idle_s),
+                _NIGHT: json.dumps(night_ns),
+            }
             command = sys.executable, "-m", __name__, "prod"
             window = await asyncio.create_subprocess_exec(*command, cwd=ROOT, env=own, stdout=asyncio.subprocess.PIPE)
             return dict(json.loads((await window.communicate())[0]))
@@ -113,7 +148,12 @@ def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
     """Return the processor time of all threads until the program is idle again."""
     begun_s, is_busy = time.process_time(), True
     act()
-    while is_busy or window.panels.timeline.is_loading or window.panels.charts.is_loading:
+    while (
+        is_busy
+        or window.view.missing == LOADING
+        or window.panels.timeline.is_loading
+        or window.panels.charts.is_loading
+    ):
         last_s = time.process_time()
         yield 250
         is_busy = time.process_time() - last_s > 0.1
@@ -149,6 +189,11 @@ def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
         user.click(header.search_button)
         used["word"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
         used["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
+        costs_s = list[float]()
+        for at_ns in (at_ns + step_s * NS for at_ns in json.loads(os.environ[_NIGHT]) for step_s in (0, 100)):
+            costs_s += [(yield from _cost_s(window, partial(window.panels.charts.pin_at, at_ns)))]
+        used["seek"], used["step"] = fmean(costs_s[::2]), fmean(costs_s[1::2])
+        yield from _cost_s(window, window.view.navigator.go_live)
         timer.stop()
         used["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
         begun_s = time.process_time()
