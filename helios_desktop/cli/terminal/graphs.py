@@ -15,7 +15,7 @@ from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.history.series import Array, Sampled
 from helios_desktop.core.graphs.bands import bands
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, WAL_FSYNC, source_graphs
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, TERM, WAL_FSYNC, source_graphs
 from helios_desktop.core.graphs.lanes import leader_lane
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
@@ -90,7 +90,7 @@ def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
     found = []
     for graph in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
         lines = [drawn for drawn in graph.lines(recent, view.state) if drawn.key in recent]
-        if lines and graph.is_listed and graph.key != COMMIT_RATE:  # the commits are below every graph
+        if lines and graph.key != TERM and graph.key != COMMIT_RATE:  # the commits are below every graph
             series = {
                 named.name: _merged([recent[same.key] for same in lines if same.name == named.name]) for named in lines
             }
@@ -202,7 +202,7 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
 def _shades(periods: Sequence[Period], axis: TimeAxis) -> dict[int, tuple[str, str]]:
     """Return the character and the style of each cell that is in a band."""
     found = bands(periods, round(axis.start_s * NS), periods[-1].until_ns)
-    parts = [(band[:2], ("╱", cells.BORDER)) for band in found]
+    parts = [(band[:2], ("╱", cells.BORDER)) for band in found if band.outage is None]
     parts += [(band.proved_ns, ("✕", CRITICAL)) for band in found if band.proved_ns]
     return {
         cell: shade

@@ -41,7 +41,7 @@ from helios_desktop.core.cluster.ingest.latency_rises import end_unreported_rise
 from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Outdated
-from helios_desktop.core.model.event import ConnectionEvent, Event
+from helios_desktop.core.model.event import ConnectionEvent, Event, one_line
 from helios_desktop.core.model.event_types import PUSHED
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
@@ -58,7 +58,7 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_change,
 )
-from helios_desktop.core.model.report import MemberReport, safe_name
+from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.readers import READERS
 
@@ -162,7 +162,11 @@ def _count(
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
-    return _Update(state, before, after, reading, change, observation)
+    update = _Update(state, before, after, reading, change, observation)
+    if update.message is not None and type(body := update.message.body) is ServerError and not body.node_stopped:
+        error = Sourced(one_line(body.summary("error")), replace(observation, text=""))
+        return update._replace(after=replace(after, error=error))
+    return update
 
 
 def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:

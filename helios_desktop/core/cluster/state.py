@@ -262,6 +262,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     not_understood: Sourced[str] | None = None
     """The beginning of the last message that was not understood, and the reason as a phrase."""
     skipped: str = ""
+    error: Sourced[str] | None = None
+    """The last `error` message of the server."""
     """The fields that were last left out of a message, because their type or size was wrong."""
 
     connection: ConnectionState = ConnectionState()
@@ -313,6 +315,13 @@ class ObserverState(Struct, frozen=True, gc=False):
         """Whether missing reports have a reason that says nothing about the member, such as a refused login."""
         has_failed = self.connection.failure not in {Cause.NONE, *NO_ANSWER}
         return has_failed or self.connection.phase in NOT_CONNECTED or self.is_late or self.is_tunnel_in_doubt
+
+    def has_error_for_status(self, now_ns: int) -> bool:
+        """Return whether the server is connected, but has sent an `error` instead of its overdue status."""
+        last_ns = self.freshness.last_status_ns or 0
+        is_overdue = self.connection.phase in RECEIVING and now_ns - last_ns > self.valid_ns
+        is_wanted = self.traffic.topics[Topic.STATUS].requested
+        return is_overdue and is_wanted and self.error is not None and self.error.at_ns > last_ns
 
     @property
     def is_tunnel_in_doubt(self) -> bool:

@@ -176,10 +176,10 @@ def _template_values(
         "is_about_one": main is not None,
         "outage": as_sentence(main.worst_outage) if main and main.worst_outage else "",
         "descriptions": [
-            (description, chart(summary, own, clock, description))
+            (description, chart(summary, own, clock, description, timeline.periods()))
             for description, own in zip(descriptions, curves, strict=True)
         ],
-        "overview": next((chart(summary, own, clock, None) for own in overview), None),
+        "overview": next((chart(summary, own, clock, None, timeline.periods()) for own in overview), None),
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row)) for row in sorted(shown, key=lambda row: row.position)],
         "more_lines": len(lines) - len(shown),

@@ -10,8 +10,6 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Final, NamedTuple
 
-import numpy as np
-
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import find_leadership
 from helios_desktop.core.cluster.health.writes import judge_writes
@@ -22,7 +20,7 @@ from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
-from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.sentences import members_text, names_text, plural, sorted_names
 from helios_desktop.core.model.timestamps import NS
@@ -43,7 +41,7 @@ class Measured(NamedTuple):
         title: The title of the graph.
         worst: The worst value, with its unit.
         word: "peak" or "lowest".
-        usual: The median, with its unit.
+        usual: The median of the member with the worst value, with its unit.
         limit: The warning threshold; "" if there is no fixed threshold.
         member: The members that had the worst value, or "all".
         samples: The number of samples in all lines.
@@ -218,9 +216,12 @@ def _writes_text(summary: RangeSummary) -> str:
     last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
         return SOURCES[summary.end.source].wording.no_writes
-    idle_ns = summary.sessions[-1].until_ns - last_ns
+    # Writes can also have turned up after a gap, and nothing is known after the last status.
+    end = summary.end
+    seen_ns = max((observer.freshness.last_status_ns or 0 for observer in end.observers.values()), default=0)
+    idle_ns = max(0, seen_ns - max(last_ns, end.writes.since_ns))
     if _unknown_ns(summary, _observed_ns(summary) - idle_ns):
-        return f"Writes were applied, but none in the last {age_text(idle_ns)}. No outage was seen."
+        return f"Writes were applied, but none in the last {age_text(idle_ns)} with data. No outage was seen."
     return "Writes were applied, and no outage was seen."
 
 
@@ -234,11 +235,12 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     values = {line.name: float(curve.low.min() if kind.is_low_bad else curve.high.max()) for line, curve in lines}
     worst = min(values.values()) if kind.is_low_bad else max(values.values())
     names = [name for name, value in values.items() if value == worst]
+    usual = next(curve for line, curve in lines if line.name in names).usual(())
     return Measured(
         kind.title,
         kind.value_text(worst),
         "lowest" if kind.is_low_bad else "peak",
-        kind.quantity.text(float(np.median(np.concatenate([curve.first[curve.columns] for _key, curve in lines])))),
+        UNKNOWN if usual is None else kind.usual_text(usual),
         kind.quantity.text(kind.threshold) if math.isfinite(kind.threshold) else "",
         "all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
         sum(curve.samples for _key, curve in lines),

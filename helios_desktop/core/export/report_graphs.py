@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -22,14 +22,16 @@ from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
-from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
-from helios_desktop.core.graphs.periods import IncidentMark, Period, SeriesSource
-from helios_desktop.core.graphs.samples import Samples, median
+from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, senders_of, with_term
+from helios_desktop.core.graphs.periods import Period, SeriesSource
+from helios_desktop.core.graphs.samples import Samples, SpanS, usual_value
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
+from helios_desktop.core.timeline.row import Row
 
 COLUMNS: Final = 600
 MAX_LANES: Final = 20
@@ -103,7 +105,7 @@ class Bar:
 
 def _periods(summary: RangeSummary) -> Iterator[Period]:
     for part in summary.sessions:
-        marks = tuple(IncidentMark(row.incident, 0) for row in summary.incidents if row.end_ns > part.since_ns)
+        marks = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
         yield Period(part.since_ns, part.until_ns, structs.replace(part.end, role_spans=part.roles), {}, marks)
 
 
@@ -209,15 +211,21 @@ class Curve:
         times_s = self._span[0] / NS + (at + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[at].ravel(), np.empty(0))
 
-    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False) -> str:
+    def usual(self, unusual: Sequence[SpanS]) -> float | None:
+        """Return the `usual_value` outside of these times."""
+        return usual_value(Samples(self.extremes().times_s[::2], self.first[self.columns], np.empty(0)), unusual)
+
+    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: SpanS = (0, math.inf)) -> str:
         """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
 
         Args:
             y_of: Returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`.
             is_stepped: Connect the columns with steps instead of slopes.
+            within: Only this time is drawn, in epoch seconds.
         """
         points: list[str] = []
-        for column in self.columns:
+        first, end = ((at_s * NS - self._span[0]) / (self._span[1] - self._span[0]) * COLUMNS for at_s in within)
+        for column in (column for column in self.columns if first < column + 1 <= end):
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
             joint = "L" if points and self._is_connected[column] else "M"
             if is_stepped and joint == "L":
@@ -330,6 +338,9 @@ def graph(
     colours: Mapping[str, MemberColour],
     during: Range | None,
     affected: tuple[str, ...] = (),
+    *,
+    unusual: Sequence[SpanS] = (),
+    senders: Sequence[tuple[float, str]] = ((0, ""),),
 ) -> ReportGraph:
     """Lay out one graph of the report.
 
@@ -340,33 +351,39 @@ def graph(
         colours: The colours by member name.
         during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
         affected: The members of that incident, whose lines are preferred for the extreme.
+        unusual: The times that *usually* leaves out.
+        senders: The result of `senders_of`.
     """
     names = list(dict.fromkeys(line.name for line, _ in found))[:_MAX_LINES]  # a member can have several series
-    found = [(line, curve) for line, curve in found if line.name in names]
+    found = [(line, curve) for line, curve in found if line.name in names and line.is_drawn]
     row, state = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found])), ClusterState()
     period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
     half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
     focus_s = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
     row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
     axis, reading, y_of = row.axis, row.extreme() or GraphReading(), partial(y_on, row.axis)
-    values = np.concatenate(
-        [curve.high[curve.columns] for line, curve in found if not line.key.is_bound] or [np.empty(0)]
-    )
-    if during is None and len(values):
-        usual = median(np.concatenate([curve.first[curve.columns] for line, curve in found if not line.key.is_bound]))
-        reading = GraphReading(shown.value_text(values.max()), f"usually {shown.value_text(usual)}", extreme="peak")
+    main = [(line, curve) for line, curve in found if line in [read.line for read in row.read_lines]] or found
+    _line, worst = max(main, key=lambda pair: (pair[0].name == reading.line, pair[1].high.max()))
+    if during is None:
+        reading = GraphReading(shown.value_text(worst.high.max()), extreme="peak")
+    if reading.extreme:
+        usual = worst.usual(unusual)
+        detail = "" if usual is None else f"usually {shown.usual_text(usual)}"
+        reading = reading._replace(detail=detail, extreme=reading.extreme + (" in the incident" if during else ""))
     lines: list[DrawnLine] = []
     for series, curve in found:
-        name = series.name
-        y = y_of(curve.high[curve.columns[-1]])
-        is_named = all(line.name != name for line in lines)
-        path = curve.path(y_of, is_stepped=shown.is_stepped)
-        colour = _BOUND_COLOUR if series.key.is_bound else colours.get(name)
-        lines.append(DrawnLine(name if is_named else "", path, y, colour))
+        owners = [*(senders if series.sender else [(0, series.name)]), (math.inf, "")]
+        for (since_s, node), (until_s, _next) in reversed(list(pairwise(owners))):
+            colour = _BOUND_COLOUR if series.key.is_bound else colours.get(node)
+            if series.sender:
+                colour = (colour or _BOUND_COLOUR)._replace(stroke="dashed" if series.is_total else "solid")
+            name = series.name if all(line.name != series.name for line in lines) else ""
+            if path := curve.path(y_of, is_stepped=shown.is_stepped, within=(since_s, until_s)):
+                lines.append(DrawnLine(name, path, y_of(curve.high[curve.columns[-1]]), colour))
     named = sorted((line for line in lines if line.name), key=lambda line: line.y)
     for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y
-    is_high = values.max(initial=0) > shown.threshold > axis.low
+    is_high = max(curve.high.max() for _line, curve in main) > shown.threshold > axis.low
     return ReportGraph(
         shown.title,
         reading.value,
@@ -397,7 +414,7 @@ class Chart(NamedTuple):
     """The data for a chart in the HTML report: lanes and graphs on one time axis.
 
     Attributes:
-        lanes: (name, bars) rows that show states over time: one per member, and possibly one for "No writes".
+        lanes: (name, bars) rows that show states over time: one per member, "Faults", and possibly "No writes".
         more_lanes: The number of members left out beyond `MAX_LANES`.
         graphs: The graphs that have data.
         shades: The outages and the times without data.
@@ -415,7 +432,11 @@ class Chart(NamedTuple):
 
 
 def chart(
-    summary: RangeSummary, curves: Curves, clock: TimeFormatter, description: IncidentDescription | None
+    summary: RangeSummary,
+    curves: Curves,
+    clock: TimeFormatter,
+    description: IncidentDescription | None,
+    rows: Sequence[Row] = (),
 ) -> Chart:
     """Lay out the lanes and graphs of a time range.
 
@@ -424,17 +445,15 @@ def chart(
         curves: The filled curves, whose `span` is the range of the chart.
         clock: Formats the times.
         description: The incident whose moments and faults are marked; None for an overview.
+        rows: The result of `Timeline.periods`.
     """
     span = curves.span
     periods = list(_periods(summary))
-    members = member_lanes(periods, leader_lane(periods, span[0]), span[0])
+    leads = leader_lane(periods, span[0])
+    members = member_lanes(periods, leads, span[0])
     nodes = list(members)
     lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
-    for node, bars in lanes:
-        if description is not None and all(bar.kind != "lost" for bar in bars):
-            for fault in description.incident.faults_of(node, *span):
-                during_ns = fault.since_ns, fault.until_ns or description.span_ns[1]
-                add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
+    lanes.append(("Faults", list(_fault_lane(rows, span))))
     colours, during = member_colours(nodes), None if description is None else description.span_ns
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     found = [*missing, *bands(periods, *span)]
@@ -442,7 +461,16 @@ def chart(
     if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
         lanes.append(("No writes", _shades(outages, span, clock)))
     graphs = [
-        graph(shown, lines, span, colours, during, description.incident.nodes if description else ())
+        graph(
+            shown,
+            lines,
+            span,
+            colours,
+            during,
+            description.incident.nodes if description else (),
+            unusual=unusual_spans(rows),
+            senders=senders_of(leads, summary.end),
+        )
         for shown, lines in curves.graphs(summary.end)
     ]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if description is None else description.marks)]
@@ -456,13 +484,21 @@ def chart(
     )
 
 
+def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
+    for bar in fault_bars(rows):
+        x, end = percent(bar.since_ns, span), percent(bar.until_ns or span[1], span)
+        if x < 100 and end > 0:
+            kind, title = "lost" if bar.is_critical else "affected", " ".join(row.text for row in bar.rows[:_MAX_LINES])
+            yield Bar(kind, round(x, 2), round(max(end - x, _MIN_WIDTH), 2), bar.label, title, bar.since_ns)
+
+
 def _shades(found: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
-    """Return the hatches, and over them what is proved. Of those in the same place, only the longest is kept."""
+    """Return the times without data or without writes. Of those in the same place, only the longest is kept."""
     bars: dict[tuple[str, int, int], Bar] = {}
     for band in sorted(found, key=lambda band: band.until_ns - band.since_ns):
         outage = band.outage
         title = f"{clock.time(outage.began_ns[1])}: {outage.phrase}" if outage else "no data"
-        for kind, times in (("hatch", band[:2]), ("stop", band.proved_ns)):
+        for kind, times in (("hatch", None if outage else band[:2]), ("stop", band.proved_ns)):
             if times and times[0] < span[1] and times[1] >= span[0]:
                 x = min(percent(times[0], span), 100 - _MIN_WIDTH)
                 width = max(percent(times[1], span) - x, _MIN_WIDTH)

@@ -4,29 +4,25 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.topics import Topic
 
-_CLEAR_PX: Final = 24
-"""The least distance of a label from another band. Its own one is much nearer."""
-
 
 class Band(NamedTuple):
-    """A hatched time range in which writes may have been stopped, or there is no data.
+    """A time range in which writes may have been stopped, or there is no data. Only the latter is hatched.
 
     Attributes:
         since_ns: The start, in nanoseconds since the epoch.
         until_ns: The end.
         outage: The outage; None for a time without data.
-        proved_ns: Start and end of the part in which writes certainly were stopped, or None. Only that part is red.
+        proved_ns: Start and end of the part in which writes were certainly or probably stopped, which is red.
     """
 
     since_ns: int
@@ -41,7 +37,7 @@ class Band(NamedTuple):
             return ""
         if not (outage.is_lasting or outage.shortest_ns):
             return f"writes may have paused{outage.for_text}"
-        what = outage.label + ("" if outage.is_proved else " seen")
+        what = "writes probably stopped" if outage.is_probable else outage.label + ("" if outage.is_proved else " seen")
         # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.
         return what if outage.ended_ns is None else what + outage.for_text
 
@@ -92,35 +88,8 @@ def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:
     end_ns = min(outage.ended_ns or last_ns, last_ns)
-    is_going_on = outage.ended_ns is None and is_stopped
+    is_going_on = outage.ended_ns is None and (is_stopped or (outage.is_probable and outage.is_lasting))
     proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
-    is_red = outage.is_certain and proved_ns[0] <= proved_ns[1]
+    is_likely = outage.is_probable and (outage.is_lasting or outage.shortest_ns > 0)
+    is_red = (outage.is_certain or is_likely) and proved_ns[0] <= proved_ns[1]
     return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)
-
-
-def label_order(found: Sequence[Band]) -> list[Band]:
-    """Return the bands of outages in the order of their labels' priority: proved outages first, then longest first."""
-    return sorted(
-        (band for band in found if band.outage),
-        key=lambda candidate: (not candidate.proved_ns, candidate[0] - candidate[1]),
-    )
-
-
-def label_sides(band: Band, found: Sequence[Band], scale: TimeScale, width_px: float) -> list[tuple[float, int]]:
-    """Return the places where a band's label cannot be mistaken for the label of another band.
-
-    Args:
-        band: The band to label.
-        found: All visible bands.
-        scale: The time axis.
-        width_px: The width of the label.
-
-    Returns:
-        (x in pixels, direction) pairs, best first. The label goes left of x for -1, and right of x for 1.
-    """
-    left, right, reach = scale.clip(band.since_ns), scale.clip(band.until_ns), width_px + _CLEAR_PX
-    # A red label is not mistaken for that of a hatch.
-    rivals = (other for other in found if other is not band and (other.proved_ns or not band.proved_ns))
-    edges = [scale.clip(at_ns) for other in rivals for at_ns in (other.since_ns, other.until_ns)]
-    beside = [(x, way) for x, way in ((left, -1), (right, 1)) if not any(0 < (at - x) * way < reach for at in edges)]
-    return [(right, -1), *beside] if right - left > reach else beside

@@ -35,6 +35,7 @@ from helios_desktop.core.model.formatting import (
     rate_text,
     share_text,
     short_count_text,
+    two_digits,
 )
 from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.report import Role
@@ -73,6 +74,8 @@ class GraphLine(NamedTuple):
         is_member: Whether the line belongs to one member, and so has that member's name and colour.
         is_faint: Whether it is a secondary line, such as p50 beside p99.
         sender: The node whose RPCs to all peers the line sums up, or "the leader"; None for other lines.
+        is_total: Its values cover all time since the server's start.
+        is_drawn: False if it is only in the legend, and does not set the axis.
     """
 
     name: str
@@ -80,6 +83,8 @@ class GraphLine(NamedTuple):
     is_member: bool = True
     is_faint: bool = False
     sender: str | None = None
+    is_total: bool = False
+    is_drawn: bool = True
 
     @property
     def member(self) -> str:
@@ -143,7 +148,6 @@ class GraphDefinition:
         is_low_bad: Whether the extreme of an incident is the lowest value instead of the highest.
         is_estimate: Whether the values come from the buckets of a histogram.
         is_of_followers: Whether the leader has no value.
-        is_listed: Whether the user can add the graph. Otherwise only incidents show it.
     """
 
     key: str
@@ -164,7 +168,6 @@ class GraphDefinition:
     is_low_bad: bool = False
     is_estimate: bool = False
     is_of_followers: bool = False
-    is_listed: bool = True
 
     @property
     def threshold_text(self) -> str:
@@ -180,6 +183,10 @@ class GraphDefinition:
         """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
+
+    def usual_text(self, value: float) -> str:
+        """Return a usual value with two digits, as the row of a rise in latency has it."""
+        return self.value_text(two_digits(value))
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it is an estimate."""
@@ -236,7 +243,7 @@ def standard_graphs() -> list[GraphDefinition]:
             placeholder=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
             is_of_followers=True,
         ),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True, is_listed=False),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True),
     ]
 
 
@@ -267,7 +274,7 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         for rpc in sorted(stats, key=lambda rpc: (has_kinds or rpc != ALL_RPCS, rpc))
     }
     for rpc in range_rpcs(keys):
-        choices.setdefault(rpc, [", ".join(RANGE_STATS), *(line.name for line in _range_lines(rpc, keys, state))])
+        choices.setdefault(rpc, ["mean" if _has_totals(rpc, keys) else ", ".join(RANGE_STATS), *RANGE_STATS])
     return choices
 
 
@@ -283,13 +290,12 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
     whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
     if whole is None or any(key.kind in ("peer", "rpc") and (_rpc_of(key) or _APPEND_ENTRIES) == rpc for key in keys):
         return _percentile_graph((stored,), statistic)
-    wanted = (statistic, "interval mean") if statistic == "avg" else (statistic,)
 
     def lines(known: Collection[SeriesKey], known_state: ClusterState) -> Sequence[GraphLine]:
         found = whole.lines(known, known_state)
-        return [line for line in found if line.name in wanted] or found
+        return [line._replace(is_faint=False) for line in found if line.key.stat == statistic] or found
 
-    caption = "as the gateway sends it" if statistic in ("min", "max") else whole.caption
+    caption = "as the gateway sends it" if statistic in RANGE_STATS else whole.caption
     return replace(whole, lines=lines, caption=caption)
 
 
@@ -420,9 +426,9 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             LATENCIES,
             partial(_range_lines, rpc),
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
-            "While they prove to be totals, the mean between two messages (interval mean) is drawn as well.",
-            caption="avg is a total since the start; interval mean is the mean between two messages"
-            if SeriesKey("rpc_range", rpc, "interval mean") in keys
+            "While they prove to be totals, the main line is the mean between two messages.",
+            caption="between two messages, computed from the server's totals"
+            if _has_totals(rpc, keys)
             else "as the gateway sends it",
             highest="average",
             topic=Topic.LATENCY,
@@ -433,14 +439,22 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
 
 def _range_lines(rpc: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
-    wanted = [SeriesKey("rpc_range", rpc, "interval mean"), *(SeriesKey("rpc_range", rpc, s) for s in RANGE_STATS)]
     sender = node_name_of(next(iter(state.observers)), state) if len(state.observers) == 1 else "the leader"
-    has_mean = wanted[0] in keys
-    return [
-        GraphLine(key.stat, key, is_member=False, sender=sender, is_faint=has_mean and key.stat == "avg")
-        for key in wanted
-        if key in keys
-    ]
+    lines = [GraphLine(stat, SeriesKey("rpc_range", rpc, stat), is_member=False, sender=sender) for stat in RANGE_STATS]
+    if _has_totals(rpc, keys):
+        totals = (
+            line._replace(name=f"{line.name} since start", is_faint=True, is_total=True, is_drawn=not line.key.is_bound)
+            for line in lines
+        )
+        lines = [
+            GraphLine("mean", SeriesKey("rpc_range", rpc, "interval mean"), is_member=False, sender=sender),
+            *totals,
+        ]
+    return [line for line in lines if line.key in keys]
+
+
+def _has_totals(rpc: str, keys: Collection[SeriesKey]) -> bool:
+    return SeriesKey("rpc_range", rpc, "interval mean") in keys
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:

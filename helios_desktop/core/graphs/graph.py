@@ -31,38 +31,19 @@ from helios_desktop.core.graphs.samples import (
     stepped,
     time_ns,
     times_without_data,
+    usual_value,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
 """Beside a line, the pointer shows the value of a sample at most this far away: one and a half status periods."""
-_MIN_USUAL_SAMPLES: Final = 6
-"""Half a minute of statuses. The median of fewer samples says little about what is usual."""
 _POINTER_PX: Final = 3
 """The width within which the pointer finds a spike."""
-
-
-class IncidentFocus(NamedTuple):
-    """What the graphs show of one incident. Times are in epoch nanoseconds.
-
-    Attributes:
-        incident: The incident. Its cause is marked in the lanes of the affected members, and each graph reports its
-            worst value during the incident.
-        span_ns: Its start, and its end so far.
-        keys: The keys of the graphs, from cause to effect. Graphs that the source does not have are left out.
-        marks_ns: The times that get the numbers 1, 2, …
-    """
-
-    incident: Incident
-    span_ns: tuple[int, int]
-    keys: Sequence[str]
-    marks_ns: Sequence[int] = ()
 
 
 class VisibleData(NamedTuple):
@@ -80,6 +61,7 @@ class VisibleData(NamedTuple):
         blind_ns: Since when no server has reported anything; None if a server reports.
         affected: The members of the focused incident. Their lines take precedence for the extreme value.
         placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
+        unusual: The faults and rises that *usually* leaves out, as for `usual_value`.
     """
 
     periods: Sequence[Period]
@@ -93,6 +75,7 @@ class VisibleData(NamedTuple):
     blind_ns: int | None = None
     affected: tuple[str, ...] = ()
     placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
+    unusual: Sequence[SpanS] = ()
 
     @property
     def end_s(self) -> float:
@@ -150,7 +133,7 @@ class LegendRow(NamedTuple):
     Attributes:
         line: The line.
         value: The value at the pointer, or at the end of the range.
-        usual: The median, outside of the focused time if possible.
+        usual: The median outside of faults and rises.
         peak: The highest value in the time range.
         is_leader: Whether the line has no value because its member is the leader.
     """
@@ -169,7 +152,7 @@ class GraphRow:
         definition: What the graph shows.
         isolated: The name of the only line to show; None for all. It takes effect with the next `update`.
         all_lines: The lines that have data in the time range.
-        lines: `all_lines`, or only the isolated line.
+        lines: Those of `all_lines` that are drawn, or only the isolated line.
         reading: The text in the gutter.
         axis: The value axis.
         placeholder: The placeholder text of an empty graph, otherwise "".
@@ -198,15 +181,16 @@ class GraphRow:
         lines = self.definition.lines(keys, data.state)
         wanted = (line for line in lines if data.node in (None, line.member) or not line.is_member)
         self.all_lines = list(filter(None, map(self._shown, wanted)))
-        self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or self.all_lines
+        drawn = [shown for shown in self.all_lines if shown.line.is_drawn]
+        self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or drawn or self.all_lines
         self.placeholder = "" if self.lines or self.off else self._placeholder()
         self.axis, self._summaries = self._fit_axis(), None
         self.read(data.pointed_ns)
 
     @property
     def read_lines(self) -> list[ShownLine]:
-        """The lines that can supply `reading`: `lines` without min and max lines, unless there are no others."""
-        return [shown for shown in self.lines if not shown.line.key.is_bound] or self.lines
+        """The lines that can supply `reading`: `lines` without the secondary ones, unless there are no others."""
+        return [shown for shown in self.lines if not (shown.line.key.is_bound or shown.line.is_total)] or self.lines
 
     @property
     def is_off(self) -> bool:
@@ -220,12 +204,13 @@ class GraphRow:
             pointed_ns: The time under the pointer, in epoch nanoseconds. None uses the latest values, except that
                 `reading` is the result of `extreme` if an incident or a time range is selected.
         """
+        lines = self.lines if self.isolated else self.all_lines
         if pointed_ns is None:
-            self._points = {line.line.name: line.last for line in self.lines if not line.has_ended}
+            self._points = {line.line.name: line.last for line in lines if not line.has_ended}
             self.reading = self.extreme() or self._latest()
             return
         at_s = self._known_s(pointed_ns)
-        self._points = self._samples_at(self.lines, at_s, 0)
+        self._points = self._samples_at(lines, at_s, 0)
         if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
             self._points, self.reading = {}, GraphReading("Off", is_old=True)
         else:
@@ -305,20 +290,14 @@ class GraphRow:
 
     def _summary(self, line: ShownLine) -> LegendRow:
         values = line.visible.values if len(line.visible.values) else line.points.y
-        if math.isnan(usual := self._usual_outside(line)):
-            usual = median(
-                evenly_spread(line.samples.values if self.data.focus_s else values)
-            )  # a selected spike is not usual
-        is_known = len(line.samples.values) >= _MIN_USUAL_SAMPLES
-        return LegendRow(line.line, None, usual if is_known else None, float(values.max()))
+        if line.line.is_total and line.line not in [shown.line for shown in self.read_lines]:
+            return LegendRow(line.line)
+        return LegendRow(line.line, None, self._usual(line), float(values.max()))
 
-    def _usual_outside(self, line: ShownLine) -> float:
-        """Return the median of the visible values before the focused time, or else after it; NaN without any."""
-        since_s, until_s = self.data.focus_s or (-math.inf, math.inf)
-        times_s, values, _breaks_s = line.visible
-        before, after = values[times_s < since_s], values[times_s > until_s + SUMMED_UP_S]
-        usual = before if len(before) else after[1:]  # the first sample after that time can still sum up a part of it
-        return median(evenly_spread(usual)) if len(usual) else math.nan
+    def _usual(self, line: ShownLine) -> float | None:
+        """What the user has zoomed in on is probably not usual, so the time around it counts too."""
+        found = None if self.data.focus_s else usual_value(line.visible, self.data.unusual)
+        return usual_value(line.samples, self.data.unusual) if found is None else found
 
     def gaps(self, bands: Sequence[SpanS]) -> Iterator[SpanS]:
         """Yield (start, end) of each unexplained gap in the visible data, in seconds since the epoch.
@@ -420,33 +399,33 @@ class GraphRow:
             return None
         since_s, until_s = self.data.focus_s
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
-        found: list[tuple[float, float, str, float]] = []
+        found: list[tuple[float, float, str, float | None]] = []
         unseen_s = 0.0
         for line in self.read_lines:
             times_s, values, _breaks_s = line.visible
             is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
-                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, self._usual_outside(line)))
+                usual = float(values[0]) if self.definition.is_stepped else self._usual(line)
+                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, usual))
                 if sign < 0:
                     end_s = min(until_s, self.data.scale.until_ns / NS)
                     unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, end_s))
         if not found:
             return None
         affected = self.data.affected
-        value, at_s, name, usual_value = max(found, key=lambda item: (item[2] in affected, item))
+        value, at_s, name, usual = max(found, key=lambda item: (item[2] in affected, item[:3]))
         if affected and name not in affected and name in self.data.state.members:
             name = ""
         value *= sign
         if sign < 0 < value and unseen_s:
             return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")  # it may have been lower then
-        has_usual = not math.isnan(usual_value)
         if self.definition.is_stepped:
             return GraphReading(
-                text(value), f"from {text(usual_value)}" if has_usual and value != usual_value else "", name
+                text(value), f"from {text(usual)}" if usual is not None and value != usual else "", name
             )
-        detail = f"usually {text(usual_value)}" if has_usual else ""
-        if sign * value < sign * usual_value:
+        detail = "" if usual is None else f"usually {self.definition.usual_text(usual)}"
+        if usual is not None and sign * value < sign * usual:
             # A peak beside a higher usual value reads like a mistake. A rate can hide a short stop.
             detail = "no rise" if sign > 0 else "average rate" if self.definition.quantity is RATES else "no drop"
         return GraphReading(

@@ -18,13 +18,6 @@ class SeriesSource(Protocol):
         """Return the samples of a series; None if the key is unknown."""
 
 
-class IncidentMark(NamedTuple):
-    """An incident on the time axis, and the number of the event that reported it."""
-
-    incident: Incident
-    number: int
-
-
 class Period(NamedTuple):
     """The data that graphs need for one stretch of time, from memory or from one recorded run.
 
@@ -41,5 +34,5 @@ class Period(NamedTuple):
     until_ns: int
     state: ClusterState
     series: SeriesSource
-    incidents: tuple[IncidentMark, ...]
+    incidents: tuple[Incident, ...]
     is_reduced: bool = False

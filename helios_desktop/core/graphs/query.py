@@ -23,12 +23,11 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow, SampleRow
 from helios_desktop.core.journal.search import latest_incidents
-from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
@@ -72,12 +71,8 @@ def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Perio
         now_ns: The end of the period.
     """
     state, log = source.state, source.log
-    # The state has the latest version of each open incident.
-    latest = {incident.key: incident for incident in state.open_incidents}
-    incidents = tuple(
-        mark._replace(incident=latest.get(mark.incident.key, mark.incident))
-        for mark in _incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
-    )
+    logged = (log[number].body for number in log.select(_INCIDENTS, log.first))
+    incidents = _latest_versions((*logged, *state.open_incidents))
     return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
 
 
@@ -161,9 +156,9 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
         series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
         room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
         found = latest_incidents(reader, "at_ns >= ? AND at_ns < ?", first_ns, end_ns)
-        events = deque(((first, event) for first, _last, event in found), _MAX_INCIDENTS)
+        events = deque((event.body for _first, _last, event in found), _MAX_INCIDENTS)
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
-        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _incidents_of(events), is_reduced))
+        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _latest_versions(events), is_reduced))
     return periods
 
 
@@ -233,11 +228,5 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation |
     return max(found, key=lambda candidate: candidate[:2])[2] if found else None
 
 
-def _incidents_of(events: Iterable[tuple[int, Event | None]]) -> tuple[IncidentMark, ...]:
-    """Return the incidents that these numbered events report, each in its last known form."""
-    found: dict[tuple[str, int], IncidentMark] = {}
-    for number, event in events:
-        if event is not None and isinstance(event.body, Incident):
-            key = event.body.key
-            found[key] = IncidentMark(event.body, found[key].number if key in found else number)
-    return tuple(found.values())
+def _latest_versions(bodies: Iterable[object]) -> tuple[Incident, ...]:
+    return tuple({body.key: body for body in bodies if isinstance(body, Incident)}.values())

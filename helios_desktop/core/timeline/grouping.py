@@ -1,14 +1,16 @@
 """Groups repeated rows and names the days, for the window and for Markdown. The other exports keep every row."""
 
+from bisect import bisect_left, insort
 from collections.abc import Iterable, Sequence
 from itertools import groupby
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import Zone, count_text, date_text, day_text, row_time_text, time_text
-from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.sentences import as_sentence, members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import Row, RowKind
 
@@ -45,7 +47,7 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
     """Group repeated timeline rows for display.
 
     The same error of the same node joins its first row, whatever lies between, and so do the messages of one node and
-    type that were not understood. Changes of role join their election.
+    type that were not understood. Changes of role and “writes may have paused” join their election.
     Snapshots share a row until a fault, an outage, an election or a change of membership. Other events only join a
     neighbour with the same text.
 
@@ -64,7 +66,7 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
     groups = (
         RowGroup(_summary(group, zone, whole_from_ns), tuple(group[::-1]))
         for _day, own in days
-        for group in _groups(own)
+        for group in _with_pauses(_groups(own))
     )
     return sorted(groups, key=lambda group: group.row.position, reverse=True)
 
@@ -87,6 +89,17 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
             latest.pop(RowKind.SNAPSHOTS, None)
         previous, winner = row, row if row.is_election else winner
     return groups
+
+
+def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
+    """Move each row that only says that writes may have paused into the election of that time, if one is listed."""
+    won = [(row.at_ns, group) for group in groups for row in group if row.is_election]
+    for group in [group for group in groups if group[0].type == "pause"]:
+        if (outage := group[0].outage) is not None and outage.ended_ns is not None and not outage.shortest_ns:
+            place = bisect_left(won, outage.began_ns[0], key=itemgetter(0))
+            if place < len(won) and won[place][0] <= outage.ended_ns + STATUS_PERIOD_NS:
+                insort(won[place][1], group.pop(), key=attrgetter("position"))
+    return list(filter(None, groups))
 
 
 def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) -> bool:
@@ -118,6 +131,9 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until
         return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
+    if pauses := [inner.outage for inner in rows if inner.outage]:
+        paused = as_sentence(max(pauses, key=attrgetter("weight")).phrase)
+        return replace(row, rest=f"{row.rest}. {paused}" if row.rest else paused)
     if row.kind is RowKind.ELECTIONS:
         more = f"and {count_text(len(rows) - 1, 'other change')} of role{'' if main.is_election else f' {until}'}"
         return replace(row, rest=f"{row.rest} ({more})".lstrip())

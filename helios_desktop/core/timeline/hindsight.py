@@ -37,7 +37,7 @@ from helios_desktop.core.timeline.row import Row, RowKind
 _UNSEEN: Final = frozenset({"no_data", "monitor_suspended"})
 _DISCONNECTED: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
-_SUMMED_UP_NS: Final = 10 * NS
+_SUMMED_UP_NS: Final = 15 * NS
 """A server's percentiles cover its last requests, and so stay high for about this long."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 _WRITES: Final = {
@@ -90,7 +90,8 @@ def hindsight(state: ClusterState, at_ns: int, periods: Sequence[Row]) -> Hindsi
     sentences.append(_consequence(health, health.tolerance if is_same else None))
     if not troubles:
         health = _without_trouble(health, state, is_unseen=is_unseen)
-        if health.level is Health.HEALTHY and (headline := _why_not_calm(rows, periods, at_ns)):
+        if health.level is Health.HEALTHY and (texts := _why_not_calm(rows, periods, at_ns)):
+            headline, *sentences = *texts, *sentences
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
         return Hindsight(replace(health, detail=" ".join(sentences)))
     main, (headline, *others) = troubles[0], list(_named(faults)) or [health.writes_text.removesuffix(".")]
@@ -218,13 +219,14 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
     return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=False)
 
 
-def _why_not_calm(rows: Sequence[Row], periods: Sequence[Row], at_ns: int) -> str:
-    """Return a headline in place of “healthy” if the graphs can show a spike at this time; otherwise ""."""
+def _why_not_calm(rows: Sequence[Row], periods: Sequence[Row], at_ns: int) -> list[str]:
+    """Return a headline and sentences in place of “healthy”, if the graphs can show a spike at this time."""
     if any(row.type == _RISE for row in rows):
-        return "Latency was high"
-    ended = (row.fault for row in periods if row.fault and 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
-    was_slow = any(fault.cause in RULES and RULES[fault.cause].is_slowness for fault in ended)
-    return "The cluster had just recovered" if was_slow else ""
+        return ["Latency was high"]
+    for row in (row for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS):
+        if row.fault and row.fault.cause in RULES and RULES[row.fault.cause].is_slowness:
+            return ["The cluster had just recovered", "The latency can still include the slow requests."]
+    return []
 
 
 def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:

@@ -18,7 +18,7 @@ from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.connection_text import gateways_text
+from helios_desktop.qt.wording.connection_text import gateways_text, shown_level
 
 WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _MAX_SAVED: Final = 12
@@ -26,12 +26,16 @@ _MAX_SAVED: Final = 12
 
 
 def state_of(opened: OpenCluster) -> tuple[Health, str]:
-    """Return the current health of an open cluster, and a one-line status for the user, such as "Connecting…"."""
+    """Return the `shown_level` of an open cluster, and a one-line status for the user, such as "Connecting…"."""
     source = opened.monitor
     if source is None:
-        return Health.UNKNOWN, opened.message or ("Starting…" if opened.is_running_past else "Connecting…")
+        return Health.DEGRADED if opened.message else Health.UNKNOWN, opened.message or (
+            "Starting…" if opened.is_running_past else "Connecting…"
+        )
     health = assess(source.state, source.now_ns())
-    return health.level, opened.names.shorten(health.headline)
+    level = shown_level(source.state, health)
+    is_blind = (level, health.level) == (Health.DEGRADED, Health.UNKNOWN)
+    return level, "No data" if is_blind else opened.names.shorten(health.headline)
 
 
 class ClusterMenu:

@@ -71,10 +71,10 @@ class AddressField(QPlainTextEdit):
         self.setPlainText(text)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Leave Enter to the dialog."""
+        """Begin a new line with Enter. On an empty line, and with Ctrl, Enter is left to the dialog."""
         if event.key() not in _ENTER:
             super().keyPressEvent(event)
-        elif event.modifiers() & (Qt.KeyboardModifier.ShiftModifier | Qt.KeyboardModifier.ControlModifier):
+        elif self.textCursor().block().text() and not event.modifiers() & Qt.KeyboardModifier.ControlModifier:
             self.insertPlainText("\n")  # Qt would insert a line separator, not a new block
         else:
             event.ignore()

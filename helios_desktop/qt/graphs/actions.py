@@ -52,6 +52,14 @@ class GraphActions:
                 needs=needs_data,
                 is_on=is_on,
             )
+        yield Action(
+            "graphs.lanes",
+            "A lane per node",
+            self._panel.toggle_node_lanes,
+            MenuSection.GRAPHS,
+            needs=needs_data,
+            is_on=self._panel.has_node_lanes,
+        )
         which = "The graph under the pointer, or the first one"
         actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),

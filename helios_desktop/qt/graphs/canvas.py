@@ -23,32 +23,36 @@ from helios_desktop.core.graphs.definitions import (
     LATENCY,
     standard_graphs,
 )
-from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
-from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData
+from helios_desktop.core.graphs.lanes import senders_of
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
-from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
-from helios_desktop.qt.graphs.marks import MARKS_PX, incident_markers, paint_numbers
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.placed_graph import (
     AXIS_PX,
+    FIRST_GRAPH_PX,
     GAP_PX,
     MIN_GRAPH_PX,
     NAME_GAP_PX,
+    OTHER_GRAPH_PX,
     TITLE_PX,
     GraphStyle,
     Marker,
     PlacedGraph,
-    paint_outages,
     ticks_px,
 )
 from helios_desktop.qt.graphs.plot_labels import PlotLabels
@@ -66,12 +70,14 @@ if TYPE_CHECKING:
     from helios_desktop.qt.graphs.stack import GraphStack
 
 _OTHERS_SHARE: Final = 0.5
-"""The graphs below the first one have this share of the average height, except in an incident."""
+"""The graphs below the first one have this share of the average height."""
 _GOOD_PLOT_PX: Final = 500
 _MIN_PLOT_PX: Final = 200
 """A narrower plot gets the room of the names."""
-_NODE_LANES_WIDTH: Final = 1_440
-"""From this width of the window on, each node has a lane."""
+FIXED_LANES: Final = ("Leader", "Faults")
+_NODE_LANES: Final = "node_lanes"
+_NODE_LANES_HEIGHT: Final = 1_000
+"""From this height of the window on, each node has a lane, unless the user has chosen otherwise."""
 _MAX_NODE_LANES: Final = 7
 _REDRAW_NS: Final = 900_000_000
 """Values come once per second, so drawing more often would only cost time."""
@@ -98,7 +104,7 @@ class GraphCanvas(QWidget):
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
-        self.view, self.tasks = view, tasks
+        self.view, self.tasks, self._settings = view, tasks, settings
         self.range = VisibleRange(settings)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
         self.selection = GraphSelection(standard_graphs(), settings)
@@ -107,7 +113,9 @@ class GraphCanvas(QWidget):
         self.lanes = Lanes()
         self.flags: Sequence[TimeFlag] = ()
         self.scale = TimeScale(0, NS, 1)
-        self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
+        self._faults: Sequence[FaultBar] = ()
+        self._unusual: Sequence[SpanS] = ()
+        self._follower: str | None = None
         self.pointed_ns: int | None = None
         self.notes: Sequence[Note] = ()
         self.data = VisibleData((), self.scale, 0, view.latest)
@@ -132,14 +140,10 @@ class GraphCanvas(QWidget):
         view.appearance_changed.connect(self.redraw)
         view.navigator.time_selected.connect(self._show_selected_time)
         view.navigator.arrived.connect(self._fill_tables)
-        view.node_changed.connect(self._show_node)
+        view.node_changed.connect(self.redraw)
+        view.incident_changed.connect(self.redraw)
 
     # Which graphs
-
-    @property
-    def focus(self) -> IncidentFocus | None:
-        """The incident that the graphs explain, if any."""
-        return self.shown.focus
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
         """Store what the latency graph shows, and redraw it with all its lines.
@@ -151,16 +155,6 @@ class GraphCanvas(QWidget):
         self.selection.choose_latency(rpc, statistic)
         self.selection.graphs[LATENCY].isolated = None
         self.redraw()
-
-    def show_incident(self, focus: IncidentFocus | None) -> None:
-        """Show the graphs and the marks of an incident; None for the user's own graphs again.
-
-        It lasts until the next call, also through the jumps of a replay.
-        """
-        if focus is not None and (self.focus is None or self.focus.incident.key != focus.incident.key):
-            self.shown.show_all_lines()  # a hidden line may be the one that explains it
-        self.shown.focus = focus
-        self.heights_changed.emit()
 
     def zoom_to(self, since_ns: int, until_ns: int) -> None:
         """Show a time range in epoch nanoseconds, moved so that it does not end after the data."""
@@ -176,13 +170,8 @@ class GraphCanvas(QWidget):
 
     @property
     def lanes_px(self) -> int:
-        """The height of the lanes, and of the numbered marks above them."""
-        return self.marks_px + self._measures.lane * len(self.lane_rows)
-
-    @property
-    def marks_px(self) -> int:
-        """The height of the strip above the lanes for an incident's numbered marks; 0 if no incident is shown."""
-        return 0 if self.focus is None else MARKS_PX
+        """The height of the lanes."""
+        return self._measures.lane * (len(FIXED_LANES) + len(self.node_lanes))
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
         """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
@@ -218,7 +207,7 @@ class GraphCanvas(QWidget):
     def _gutter_px(self) -> int:
         """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
         view, measures = self.view, self._measures
-        names = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.lane_rows if lane)
+        names = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.node_lanes)
         title = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
         words = max([title, measure_text("Leader", measures.body) + NAME_GAP_PX, *names])
         return max([min(round(words), measures.gutter), *(ticks_px(graph, measures) for graph in self.graphs)])
@@ -285,10 +274,11 @@ class GraphCanvas(QWidget):
             self.refresh()
         return super().event(event)
 
-    def show_notes(self, notes: Sequence[Note]) -> None:
-        """Mark these notes on the graphs."""
-        if notes != self.notes:
-            self.notes = notes
+    def show_rows(self, notes: Sequence[Note], periods: Sequence[Row]) -> None:
+        """Mark the notes and the faults of the timeline. `periods` is the result of `Timeline.periods`."""
+        before = self.notes, self._unusual
+        self.notes, self._faults, self._unusual = notes, fault_bars(periods), unusual_spans(periods)
+        if (notes, self._unusual) != before:
             self.redraw()
 
     @property
@@ -341,11 +331,6 @@ class GraphCanvas(QWidget):
             self.range.begin((replay.first_ns / NS, replay.last_ns / NS) if replay else None)
         self._show_selected_time()
 
-    def _show_node(self) -> None:
-        self.shown.follower = None
-        self.heights_changed.emit()
-        self.redraw()
-
     def _first_s(self) -> float:
         source = self.view.source
         if source is None:
@@ -356,7 +341,7 @@ class GraphCanvas(QWidget):
     def _update(self, source: ClusterSource) -> None:
         view, now_ns = self.view, self.view.end_ns
         self._drawn_ns = now_ns
-        width, focus = self._plot_px, self.focus
+        width = self._plot_px
         start_s, end_s = self._visible_s(width)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._loader.request(view, source, self.scale)
@@ -364,15 +349,12 @@ class GraphCanvas(QWidget):
         self.selection.update_source(keys, view.latest)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
-        self.shown.follower = (
-            view.node if has_graphs and view.node != view.latest_health.leader and focus is None else None
-        )
-        self.lanes.update(periods, view.latest_health, self.scale, None if focus is None else focus.incident)
+        self._follower = view.node if has_graphs and view.node != view.latest_health.leader else None
+        self.lanes.update(periods, view.latest_health, self.scale)
         if self.lanes_px != self._lanes_px or len(self.shown.wanted) != self._graph_count:
             self._lanes_px, self._graph_count = self.lanes_px, len(self.shown.wanted)
             self.heights_changed.emit()
         self._is_stale = False
-        self.marks = list(incident_markers(periods, self.scale, now_ns, view.theme))
         self.data = self._visible_data(periods)
         self._style = self._style_of(periods)
         self.shown.show_all_lines(except_in=self.shown.wanted)
@@ -407,27 +389,33 @@ class GraphCanvas(QWidget):
             stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
             self.range.selected,
             self._read_ns,
-            self.shown.follower,
+            self._follower,
             blind_since_ns(view.latest) if view.live else None,
             placeholder=graph_placeholder,
+            unusual=self._unusual,
         )
 
     def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
         view, scale = self.view, self.scale
-        markers = [marker for _mark, marker in self.marks]
-        if self.focus is not None:
-            visible = (at_ns for at_ns in self.focus.marks_ns if scale.since_ns <= at_ns <= scale.until_ns)
-            markers = [Marker(at_ns, view.theme.mark) for at_ns in visible]
-        markers += [
-            Marker(note.at_ns, view.theme.text_tertiary, is_note=True)
-            for note in self.notes
-            if self.visible_time(note.at_ns)
-        ]
+        steps = () if view.description is None else view.description.marks
+        markers = [Marker(step.at_ns, f"{step.what} {step.more}".strip()) for step in steps]
+        markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
+        markers = [marker for marker in markers if self.visible_time(marker.at_ns)]
+        begun = (bar for bar in self._faults if bar.since_ns <= scale.until_ns)
+        faults = [bar for bar in begun if bar.until_ns is None or bar.until_ns >= scale.since_ns]
         states = (view.latest, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
         shaded = bands(periods, scale.since_ns, scale.until_ns)
         return GraphStyle(
-            view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, shaded, markers
+            view.theme,
+            self._measures._replace(names=self._names_px),
+            view.times,
+            view.names,
+            colours,
+            shaded,
+            markers,
+            senders_of(self.lanes.leads, view.latest),
+            faults,
         )
 
     def _lay_out(self) -> None:
@@ -435,12 +423,14 @@ class GraphCanvas(QWidget):
         if self.stack is None:
             return
         graphs, lane_px, lanes_px = self.graphs, self._measures.lane, self.lanes_px + BELOW_LINE_PX
-        share = _OTHERS_SHARE if self.focus is None else 1
-        others_px = min(self._graph_px, max(MIN_GRAPH_PX, round(self._graph_px * share))) + GAP_PX
+        spare_px = (len(graphs) * self._graph_px - FIRST_GRAPH_PX) // max(1, len(graphs) - 1)
+        others_px = (
+            max(OTHER_GRAPH_PX, min(spare_px, max(MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))) + GAP_PX
+        )
         size = QSize(self.gutter + self._plot_px, self.height())
         areas = self.stack.arrange(size, self.gutter, lanes_px, len(graphs), others_px)
         self.drawn = [PlacedGraph(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
-        self.stack.box.setYRange(-self.marks_px / lane_px, (self.axis_area.top() - self.marks_px) / lane_px)
+        self.stack.box.setYRange(0, self.axis_area.top() / lane_px)
         self.stack.draw(self.drawn, self.scale, self._style, self._drawn_ns)
         self._show_times()
         self.labels.place(self.drawn)
@@ -471,11 +461,6 @@ class GraphCanvas(QWidget):
                 painter, self.width() / 2, self.height() / 2, "Loading…", theme.text_tertiary, self._measures.axis
             )
             return
-        area = QRectF(self.gutter, self.marks_px, self._plot_px, self.axis_area.top() - self.marks_px)
-        if not self.view.has_graphs:
-            paint_outages(painter, self._style, self.scale, area)
-        if self.focus is not None:
-            paint_numbers(painter, self._style, self.scale, area, self.focus.marks_ns)
         self._paint_lanes(painter)
         zone = axis_title(self.scale, self.view.times, self.view.present_ns)
         draw_text(painter, 0, self.axis_area.center().y(), zone, theme.text_tertiary, self._measures.axis)
@@ -490,28 +475,43 @@ class GraphCanvas(QWidget):
         is_past = self.data.blind_ns is not None
         # Beside another time, the star of the present leader would look like a second one.
         has_role = self.range.selected is None and self.pinned_ns is None
-        for number, lane in enumerate(self.lane_rows, 1):
-            y = self.marks_px + number * measures.lane - BELOW_LINE_PX
-            if lane is None:
-                draw_text(painter, 0, y, "Leader", theme.text_secondary, measures.body)
+        rows: list[Lane | str] = [*FIXED_LANES, *self.node_lanes]
+        for number, lane in enumerate(rows, 1):
+            y = number * measures.lane - BELOW_LINE_PX
+            if isinstance(lane, str):
+                draw_text(painter, 0, y - BELOW_LINE_PX, lane, theme.text_secondary, measures.body)
             else:
-                self.lanes.paint_name(painter, self._style, lane, y, has_role=has_role, is_past=is_past)
+                self.lanes.paint_name(painter, self._style, lane, y - BELOW_LINE_PX, has_role=has_role, is_past=is_past)
             painter.save()
             painter.translate(self.gutter, y)
             painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
-            self.lanes.paint(painter, self._style, lane, is_past=is_past)
+            if lane == "Faults":
+                self.lanes.paint_faults(painter, self._style)
+            else:
+                self.lanes.paint(painter, self._style, None if isinstance(lane, str) else lane, is_past=is_past)
             painter.restore()
 
+    def has_node_lanes(self) -> bool:
+        """Return whether each node has a lane: as the user has chosen, or else if the window is high enough."""
+        has_room = (
+            self.window().height() >= scaled(_NODE_LANES_HEIGHT) and len(self.view.latest.nodes) <= _MAX_NODE_LANES
+        )
+        return bool(self._settings.value(_NODE_LANES, has_room, bool))
+
+    def toggle_node_lanes(self) -> None:
+        """Show or hide the lanes of the nodes, and remember that."""
+        self._settings.setValue(_NODE_LANES, not self.has_node_lanes())
+        self.redraw()
+
     @property
-    def lane_rows(self) -> Sequence[Lane | None]:
-        """The shown lanes from top to bottom. An element None stands for the *Leader* lane of the whole cluster."""
-        if self.view.node is not None and self.focus is None:
-            return [lane for lane in self.lanes.lanes if lane.node == self.view.node] or (None,)
+    def node_lanes(self) -> Sequence[Lane]:
+        """The lanes below `FIXED_LANES`. Beside graphs, their number does not depend on the time range."""
         if not self.view.has_graphs:  # the lanes are all there is
-            return (None, *self.lanes.lanes[: 2 * _MAX_NODE_LANES])
-        has_room = self.window().width() >= _NODE_LANES_WIDTH or self.focus is not None
-        has_few_nodes = 0 < len(self.view.latest.nodes) <= _MAX_NODE_LANES
-        return self.lanes.lanes if has_room and has_few_nodes and self.lanes.lanes else (None,)
+            return self.lanes.lanes[: 2 * _MAX_NODE_LANES]
+        if not self.has_node_lanes():
+            return ()
+        known, nodes = {lane.node: lane for lane in self.lanes.lanes}, sorted_names(self.view.latest.nodes)
+        return [known.get(node) or Lane(node, MemberHealth(node), ()) for node in nodes[: 2 * _MAX_NODE_LANES]]
 
     def _show_times(self) -> None:
         if self.stack is not None:

@@ -93,10 +93,8 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     """Hide the graph with this `GraphDefinition.key` if it is visible, otherwise show it at the bottom.
 
     Without room, the graph takes the place of the last visible graph. The only selected graph cannot be
-    hidden. If a node is open and no incident is shown, the node is closed first.
+    hidden.
     """
-    if panel.view.node is not None and panel.focus is None:
-        panel.view.open_node(None)  # a node has graphs of its own
     if _is_in_view(panel, key):
         panel.shown.toggle(key)
         return
@@ -105,6 +103,13 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     if not _is_in_view(panel, key):
         keys.insert(max(0, len(panel.graphs) - 1), key)
         panel.shown.choose(keys)
+
+
+def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
+    """Return the titles, by key, of those of an incident's graphs that have data and are not in view."""
+    titles, known = panel.selection.titles, _series_keys(panel)
+    hidden = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
+    return {key: titles[key] for key in hidden if _has_data(panel, key, known)}
 
 
 def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
@@ -182,6 +187,7 @@ class GraphList(QTreeWidget):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setMinimumHeight(1)
+        self.setSizeAdjustPolicy(self.SizeAdjustPolicy.AdjustToContents)
         self.setItemDelegateForColumn(_SPARKLINE, _Sparkline(self))
         header = self.header()
         header.setStretchLastSection(False)
@@ -199,6 +205,10 @@ class GraphList(QTreeWidget):
         if (listed := listed_graphs(self._panel)) != list(self.rows):
             self._show_rows(listed)
         self._show_values()
+        names = [row.title for row in self.rows if row.key]
+        needed = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
+        room = self.viewport().width() - sum(map(self.sizeHintForColumn, (_VALUE, _NOTE, _SIGN)))
+        self.setColumnHidden(_SPARKLINE, room - COLUMNS < needed)  # a name says more than its sparkline
 
     def _show_rows(self, listed: Sequence[ListedGraph]) -> None:
         """Replace the rows, and keep the current one and the scroll position."""

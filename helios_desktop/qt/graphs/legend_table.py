@@ -165,11 +165,11 @@ class LegendTable(QTableWidget):
                 item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
 
     def _can_isolate(self, row: LegendRow) -> bool:
-        return row.peak is not None and len(self._graph.all_lines) > 1
+        return (row.peak is not None or row.line.is_total) and len(self._graph.all_lines) > 1
 
     def _activate(self, number: int, column: int) -> None:
         row = self._rows[number]
-        is_link = column in (_VALUE, _PEAK) and row.peak is not None
+        is_link = {_VALUE: row.value, _PEAK: row.peak}.get(column) is not None
         if is_link and (sample := self._graph.sample_of(row.line, is_peak=column == _PEAK)):
             self.sample_opened.emit(self._graph.definition, row.line, sample)
         elif self._can_isolate(row):
@@ -185,9 +185,13 @@ class LegendTable(QTableWidget):
 
 
 def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
-    text = placed.graph.definition.value_text
-    value, *others = ("\N{EN DASH}" if number is None else text(number) for number in (row.value, row.usual, row.peak))
-    return ["leader" if row.is_leader else value, *others]
+    definition, missing = placed.graph.definition, "" if row.line.is_total else "\N{EN DASH}"
+    value, peak = (missing if number is None else definition.value_text(number) for number in (row.value, row.peak))
+    return [
+        "leader" if row.is_leader else value or "\N{EN DASH}",
+        missing if row.usual is None else definition.usual_text(row.usual),
+        peak,
+    ]
 
 
 def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:

@@ -14,17 +14,17 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.graph import GraphRow
-from helios_desktop.core.graphs.periods import IncidentMark
 from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.graphs.canvas import GraphCanvas
+from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
 from helios_desktop.qt.graphs.lanes import event_at
 from helios_desktop.qt.graphs.time_range import range_after_key
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
 
 _REACH_PX: Final = 4
+_MAX_TIP_ROWS: Final = 5
 _POINTER_STEPS: Final = 100
 _SETTLED_MS: Final = 200
 """The other panels follow a time range as soon as the wheel has stopped for this long."""
@@ -84,7 +84,8 @@ class GraphsPanel(GraphCanvas):
 
     def _announce_range(self) -> None:
         selected = self.range.selected
-        if selected != self._announced and self.focus is None:  # the rows stay while the user steps through them
+        # The rows stay while the user steps through incidents.
+        if selected != self._announced and self.view.navigator.incident is None:
             self._announced = selected
             self.range_selected.emit(None if selected is None else tuple(round(at_s * NS) for at_s in selected))
 
@@ -168,44 +169,34 @@ class GraphsPanel(GraphCanvas):
             super().keyPressEvent(event)
 
     def _tip(self, at_ns: int, lane: int, graph: GraphRow | None) -> str:
-        """Return the tool tip: a role, a note, an incident, or what a graph shows."""
+        """Return the tool tip: a role, a fault, a note, or what a graph shows."""
         is_lane, node = self._lane_at(lane)
         if at_ns < self.scale.since_ns:  # in the gutter
             return f"{graph.definition.title}\n{graph.definition.explanation}".strip() if graph else node or ""
         if is_lane:
             return self.lanes.tip(node, at_ns, self.view.times)
-        for note in self.notes:
-            if self.visible_time(note.at_ns) and self._is_near(note.at_ns, at_ns):
-                return note.text or "Bookmark"
-        bands = (
-            band for band in self._style.bands if self._is_near(min(max(at_ns, band.since_ns), band.until_ns), at_ns)
+        bars = (
+            bar for bar in self._style.faults if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns)
         )
-        words = [band.text or "No data" for band in islice(bands, 1)]
-        if mark := self._mark_at(at_ns):
-            words.append(mark.incident.text())
-        elif graph is not None:
+        rows = sorted((row for bar in bars for row in bar.rows), key=lambda row: not row.covers(at_ns))
+        words = [f"{row.text} {row.duration}".strip() for row in rows[:_MAX_TIP_ROWS]]
+        if graph is not None:
+            words += (marker.text for marker in self._style.markers if self._is_near(at_ns, marker.at_ns, marker.at_ns))
+            bands = (band for band in self._style.bands if self._is_near(at_ns, band.since_ns, band.until_ns))
+            words += (band.text or "No data" for band in islice(bands, 1))
             words += (f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
+            words = words or ["Turned off" if graph.reading.value else "No data"]
         return "\n".join(words)
 
     def _event_at(self, at_ns: int, lane: int) -> int | None:
-        source = self.view.source
-        is_lane, node = self._lane_at(lane)
-        if source is not None and is_lane:
-            start_ns = self.lanes.start_ns(node, at_ns)
-            return None if start_ns is None else event_at(source.log, start_ns, node)
-        mark = self._mark_at(at_ns)
-        return None if mark is None else mark.number
+        source, (is_lane, node) = self.view.source, self._lane_at(lane)
+        start_ns = self.lanes.start_ns(node, at_ns) if is_lane else None
+        return None if source is None or start_ns is None else event_at(source.log, start_ns, node)
 
     def _lane_at(self, number: int) -> tuple[bool, str | None]:
-        """Return whether there is a lane, and its node; None for the lane of the cluster."""
-        if not 0 <= number < len(self.lane_rows):
-            return False, None
-        lane = self.lane_rows[number]
-        return True, None if lane is None else lane.node
+        """Return whether a lane of roles has this number, and its node; None for the lane *Leader*."""
+        lane = dict(enumerate(self.node_lanes, len(FIXED_LANES))).get(number)
+        return (number == 0, None) if lane is None else (True, lane.node)
 
-    def _is_near(self, at_ns: int, other_ns: int) -> bool:
-        return abs(at_ns - other_ns) <= _REACH_PX * self.scale.span_ns / self.scale.width_px
-
-    def _mark_at(self, at_ns: int) -> IncidentMark | None:
-        near = [mark for mark, marker in reversed(self.marks) if self._is_near(marker.at_ns, at_ns)]
-        return min(near, key=lambda mark: abs(mark.incident.since_ns - at_ns), default=None)
+    def _is_near(self, at_ns: int, since_ns: int, until_ns: int) -> bool:
+        return max(since_ns - at_ns, at_ns - until_ns) <= _REACH_PX * self.scale.span_ns / self.scale.width_px

@@ -76,7 +76,7 @@ class GraphSelection:
     def titles(self) -> dict[str, str]:
         """The titles of the graphs that the user can add, by key."""
         found = (graph.definition for key, graph in self.graphs.items() if self._has(key))
-        return {definition.key: definition.title for definition in found if definition.is_listed}
+        return {definition.key: definition.title for definition in found}
 
     def _has(self, key: str) -> bool:
         return key in self.graphs and key != (ROUND_TRIP if self.latency == LATENCY else LATENCY)
@@ -89,18 +89,7 @@ class GraphSelection:
         """
         between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
-        return [key for key in found if self._has(key)] or [self.latency, COMMIT_RATE]
-
-    def with_latency(self, keys: Sequence[str]) -> Sequence[str]:
-        """Return an incident's graph keys with `LATENCY` added or moved: last if they begin with `LAG`, else first.
-
-        A short canvas drops the graphs in the middle first. `keys` is returned unchanged if it is empty, or if the
-        source's latency graph is `WAL_FSYNC`.
-        """
-        if self.latency == WAL_FSYNC or not keys:
-            return keys
-        others = [key for key in keys if key != LATENCY]
-        return (*others, LATENCY) if keys[0] == LAG else (LATENCY, *others)
+        return [key for key in found if self._has(key)]
 
     def shown(self, default_count: int) -> list[str]:
         """Return the keys of the selected graphs in order; without a selection, up to `default_count` default keys."""

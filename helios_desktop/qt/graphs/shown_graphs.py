@@ -1,4 +1,4 @@
-"""Which graphs are on the screen: those that the user chose, those of an incident, or those of a node."""
+"""Which graphs are on the screen: those that the user chose, as far as they fit."""
 
 from collections.abc import Sequence
 
@@ -8,17 +8,14 @@ from PySide6.QtCore import (
 )
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.definitions import (
-    LAG,
-)
-from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus
+from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.measures import WIDE_PX
 from helios_desktop.qt.view import ViewContext
 
 
 class ShownGraphs(QObject):
-    """Decides which graphs the canvas shows: the user's selection, or the graphs of an incident or a follower.
+    """Decides which graphs the canvas shows.
 
     Args:
         view: Says whether the source has graphs.
@@ -26,8 +23,6 @@ class ShownGraphs(QObject):
         canvas: The parent. The width of its window determines the default number of graphs.
 
     Attributes:
-        focus: The incident whose graphs replace the user's, if any.
-        follower: The ID of the opened follower, if any. Latency and lag then replace all other graphs.
         enlarged: The key of the graph that is shown alone, if any.
         limit: The number of graphs that fit on the canvas.
     """
@@ -37,25 +32,20 @@ class ShownGraphs(QObject):
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
         self._view, self._selection, self._canvas = view, selection, canvas
-        self.focus: IncidentFocus | None = None
-        self.follower: str | None = None
         self.enlarged: str | None = None
         self.limit = 2
 
     @property
     def keys(self) -> list[str]:
-        """The keys of the graphs that the user or the incident selected, from top to bottom."""
+        """The keys of the graphs that the user selected, from top to bottom."""
         if not self._view.has_graphs:
             return []
-        if self.focus is not None:
-            return self._selection.available(self.focus.keys)
         return self._selection.shown(3 if self._canvas.window().width() >= WIDE_PX else 2)
 
     @property
     def wanted(self) -> list[GraphRow]:
         """The graphs that would be shown if there were room for all."""
-        keys = self.keys if self.follower is None else (self._selection.latency, LAG)
-        return [self._selection.graphs[key] for key in keys]
+        return [self._selection.graphs[key] for key in self.keys]
 
     @property
     def in_view(self) -> list[GraphRow]:
@@ -80,15 +70,9 @@ class ShownGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select the graphs with these keys, from top to bottom, clear `enlarged`, and emit `changed`.
-
-        The choice is stored in the settings, unless an incident is in `focus`.
-        """
+        """Select and store the graphs with these keys, from top to bottom, clear `enlarged`, and emit `changed`."""
         self.enlarged = None
-        if self.focus is None:
-            self._selection.show(keys)
-        else:
-            self.focus = self.focus._replace(keys=keys)
+        self._selection.show(keys)
         self.changed.emit()
 
     def show_all_lines(self, except_in: Sequence[GraphRow] = ()) -> None:

@@ -1,11 +1,12 @@
 """Explains an incident, open or over: why, what it meant for writes, its timeline, the evidence, and what to do."""
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
 
+from PySide6.QtCore import Signal
 from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.headline import headline_covers
@@ -47,18 +48,21 @@ class IncidentDetails(DetailsPage):
     """The side panel's page that explains the incident in `view.description`.
 
     Without an incident, the page lists the reports from which the health follows. It does not repeat what the headline
-    or the title of a past incident says.
+    says. `offered` returns the titles, by key, of those among some graphs that the user can add.
     """
 
-    def __init__(self, view: ViewContext, tasks: Tasks) -> None:
+    graph_chosen = Signal(str)
+    """The user wants to see the graph with this key."""
+
+    def __init__(self, view: ViewContext, tasks: Tasks, offered: Callable[[Sequence[str]], Mapping[str, str]]) -> None:
         super().__init__(view)
-        self._tasks = tasks
+        self._tasks, self._offered = tasks, offered
         self._picture = QImage()
         self._picture_number = 0
         self._during: ClusterState | None = None
         self._loaded: tuple[Path, tuple[int, int]] | None = None
         self._loading: asyncio.Task[None] | None = None
-        self.followed.connect(self._open_other)
+        self.followed.connect(self._open_link)
         view.description_changed.connect(self.redraw)
 
     def make_body(self) -> str:
@@ -81,6 +85,8 @@ class IncidentDetails(DetailsPage):
         ]
         # The band says whether writes work now. The panel adds for how long they did not.
         is_redundant = is_open and description.incident.outage is None and not description.incident.slow_s
+        offered = self._offered(description.graphs).items()
+        graphs = [DetailLine("Show", title, link=f"graph:{key}") for key, title in offered]
         what, more = description.impact
         impact = cited(what) + (paragraph("", short(more)) if more else "")
         return "".join(
@@ -90,6 +96,7 @@ class IncidentDetails(DetailsPage):
                 else section(short(f"{description.title} {description.duration}"), paragraph("", description.period)),
                 section("Impact on writes", "" if is_redundant else impact),
                 section("Timeline", numbered(marks)),
+                section("Graphs that explain it", lines(graphs, 48)),
                 self._connectivity(description, is_open=is_open),
                 section("Evidence", *self._evidence(description.evidence)),
                 section("What to do", steps(description.steps, short)),
@@ -159,10 +166,12 @@ class IncidentDetails(DetailsPage):
         ]
         return section("Open incidents" if description is None else "Other open incidents", lines(found))
 
-    def _open_other(self, link: str) -> None:
-        place, incidents = int(link.removeprefix("incident:")), self._view.state.open_incidents
-        if place < len(incidents):
-            self._view.navigator.open_incident(incidents[place])
+    def _open_link(self, link: str) -> None:
+        (kind, _colon, name), incidents = link.partition(":"), self._view.state.open_incidents
+        if kind == "graph":
+            self.graph_chosen.emit(name)
+        elif int(name) < len(incidents):
+            self._view.navigator.open_incident(incidents[int(name)])
 
     # Connectivity
 

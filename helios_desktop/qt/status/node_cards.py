@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QColor, QResizeEvent
+from PySide6.QtGui import QColor, QFontMetrics, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QLayout, QPushButton, QSizePolicy, QWidget
 
 from helios_desktop.core.model.member_colours import member_colours
@@ -15,8 +15,8 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import RowButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, Symbol, make_label, show_kind, show_text, show_tip
-from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, measure_text
+from helios_desktop.qt.widgets.labels import ElidedLabel, Symbol, Text, make_label, show_kind, show_text, show_tip
+from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
 from helios_desktop.qt.wording.card_text import AT_LEAST, TURNED_OFF, Card, CardValue, cards_of
 
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
@@ -24,6 +24,7 @@ LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Appli
 _MAX_VALUES: Final = 6
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""
+_IN_ONE_ROW: Final = 5
 _TITLE_SIZE: Final = 15
 _LONG_TITLE: Final = "★ node10 was unreachable"
 
@@ -55,7 +56,9 @@ class NodeCards(QWidget):
         if view.missing:
             cards = [card._replace(state=view.missing) for card in cards]
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
-        rows = -(-count // max(1, int(width / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))))
+        # By the window's width, so that the side panel only makes the cards narrower.
+        fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
+        rows = -(-count // max(_IN_ONE_ROW, fitting))
         columns = -(-count // rows)
         self._place(columns, [card.node for card in cards])
         room = width // columns - frame
@@ -132,12 +135,15 @@ class NodeCard(RowButton):
         self.card = Card("", "question", "")
         self._drawn: tuple[object, ...] = ()
         self._symbol, self._name = Symbol(), make_label(font=ui_font(_TITLE_SIZE, SEMIBOLD))
-        self._state, self._note = make_label(kind="dim", font=ui_font(_TITLE_SIZE)), make_label(kind="dim")
+        self._state, self._note = Text("dim"), make_label(kind="dim")
         self._placeholder = ElidedLabel("dim")
         self._values = [_Value(view) for _column in range(_MAX_VALUES)]
         self.links = [value.link for value in self._values]
-        title = hbox(self._symbol, self._name, self._state, None, self._note)
-        rows = vbox(title, hbox(*self._values, self._placeholder, gap=PAD), None, gap=3, margins=(PAD, GAP, PAD, GAP))
+        title = hbox(self._symbol, self._name, self._state, None, self._note, gap=GAP // 2)
+        self._placeholder.setFixedHeight(sum(QFontMetrics(ui_font(px)).height() for px in (SMALL, BODY)))
+        rows = vbox(
+            title, hbox(*self._values, self._placeholder, gap=PAD), None, gap=2, margins=(PAD, GAP - 2, PAD, GAP - 2)
+        )
         rows.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(rows)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -172,17 +178,21 @@ class NodeCard(RowButton):
             column.show_value(value, card.node)
         self._placeholder.show_line(card.cause)
         self._placeholder.setVisible(labels is not None and not values)
-        self._show_title(room - self._symbol.width() - 4 * GAP - 2)
+        self._show_title(room - self._symbol.width() - GAP - 2)
 
     def _show_title(self, room: float) -> None:
         card = self.card
-        room -= measure_text(card.state, _TITLE_SIZE)
-        name = fit_name(self._view.names, card.node, _TITLE_SIZE, room)
+        least = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
+        state = card.state if measure_text(card.state, _TITLE_SIZE) <= room - least else card.state.partition(",")[0]
+        px = fitting_size(state, room - least, _TITLE_SIZE, BODY, SMALL)
+        room -= measure_text(state, px)
+        name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(least, room))
         room -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)
         notes = (card.cause, *card.cause_parts[:1]) if card.cause and self._placeholder.isHidden() else (card.note,)
         show_text(self._name, name)
-        show_text(self._state, card.state)
+        self._state.display(state, px)
         show_text(self._note, next((note for note in notes if measure_text(note, BODY) <= room), ""))
+        self._note.setVisible(bool(self._note.text()))
 
 
 def _kind_of(card: Card) -> str:

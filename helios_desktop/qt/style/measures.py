@@ -35,10 +35,10 @@ class Measures(NamedTuple):
     body: int = 13
     title: int = 17
     headline: int = 28
-    top_bar: int = 36
-    header: int = 108
-    lane: int = 24
-    row: int = 26
+    top_bar: int = 34
+    header: int = 100
+    lane: int = 21
+    row: int = 24
     button: int = 30
     gutter: int = 144
     inspector: int = 400

@@ -26,9 +26,7 @@ MONO: Final = 12
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
-QSplitter[kind="panes"]::handle { background: ${mark}; border: solid ${background}; }
-QSplitter[kind="panes"]::handle:vertical { border-width: 2px ${margin}px; }
-QSplitter[kind="panes"]::handle:horizontal { border-width: 0 2px; }
+QSplitter[kind="panes"]::handle { background: ${hairline}; }
 QSplitter::handle:hover, QSplitter[kind="panes"]::handle:hover { background: ${accent}; }
 QDialog, QMessageBox { background: ${dialog}; }
 QToolTip { background: ${dialog_button}; color: ${text}; border: 1px solid ${mark}; padding: ${space}px; }

@@ -79,7 +79,7 @@ class ExportDialog(WritingDialog):
         self._source = source_of(view.live or shown)
         self._running: dict[str, asyncio.Task[None]] = {}
         self._counts: dict[Query, int] = {}
-        self._row_size = 0.0
+        self._row_size, self._previewed = 0.0, 0
         timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
         self._queries = list(dict.fromkeys((query, timeless, Query(ALL_KINDS))))
         self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
@@ -151,8 +151,6 @@ class ExportDialog(WritingDialog):
         except ExportError:
             return  # the preview says why
         self._counts = dict(zip(self._queries, counts, strict=True))
-        for label, count in zip(self.counts, counts, strict=True):
-            label.setText(count_text(count, "row"))
         self._show_size()
 
     def _changed(self) -> None:
@@ -161,16 +159,20 @@ class ExportDialog(WritingDialog):
         self.format_note.setText(as_sentence(self.format.description))
         self.save_button.setEnabled(True)  # saving need not wait for the preview
         self.copy.setEnabled(False)
+        self._row_size = 0.0
+        self._show_size()
         self._run("preview", self._preview(self._request()))
 
     async def _preview(self, request: ExportRequest) -> None:
         try:
-            lines = await self._lines(request, _PREVIEW_ROWS)
+            # Markdown groups repeats, so only its lines tell how many rows it has.
+            lines = await self._lines(request, MAX_COPIED if request.format is Format.MARKDOWN else _PREVIEW_ROWS)
         except ExportError as error:
             self.preview.setPlainText(str(error))
             self.preview_note.clear()
             return
         self._row_size = sum(map(len, lines)) / max(1, len(lines))
+        self._previewed, lines = len(lines), lines[:_PREVIEW_ROWS]
         is_table = request.format is Format.CSV
         self.preview.setPlainText(_as_table(lines) if is_table and lines else "".join(lines).rstrip())
         self.save_button.setEnabled(bool(lines) and not self.is_writing)
@@ -187,7 +189,12 @@ class ExportDialog(WritingDialog):
 
     def _show_size(self) -> None:
         """Write how much of the file the preview shows, and how long the file will be."""
+        is_grouped = self.format is Format.MARKDOWN
+        for label, total in zip(self.counts, self._counts.values(), strict=False):
+            label.setText(f"{count_text(total)} ungrouped" if is_grouped else count_text(total, "row"))
         count = self._counts.get(self.query) if self.format.has_rows else None
+        if is_grouped:
+            count = self._previewed if self._previewed < MAX_COPIED else None
         if count is None or not self._row_size:
             self.preview_note.clear()
             self.size_note.clear()

@@ -77,6 +77,9 @@ class TimelineHeader(QWidget):
         self.filter = EventFilter()
         self.new_incidents = 0
         self.chips = Chips()
+        self.newer = ToolButton(kind="filled")
+        """Leads to the rows that arrived while the list was held."""
+        self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Leads to the incidents that the user has not seen yet."""
         self._title, self._search_line = make_label("Timeline"), QWidget()
@@ -232,7 +235,15 @@ class TimelineHeader(QWidget):
         column.addLayout(first)
         column.addWidget(self._search_line)
         self._title.setContentsMargins(0, 0, 12, 0)
-        for part in (self._title, self.chips, self.unseen_button, self.search_button, self.export, self.more_graphs):
+        for part in (
+            self._title,
+            self.chips,
+            self.newer,
+            self.unseen_button,
+            self.search_button,
+            self.export,
+            self.more_graphs,
+        ):
             first.addWidget(part, int(part is self.chips))
         second.setContentsMargins(0, 2, 0, 2)
         second.setSpacing(PADDING)

@@ -337,7 +337,9 @@ class TimelinePanel(QWidget):
         self.header.chips.show_counts(counts | {RowKind.ELECTIONS: page.elections} if self._has_page else counts)
         self.header.show_counts(counts, query.listed_kinds, self._problem)
         unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} new" if page.unseen else ""
-        self.rows.show_others("Newest rows" if page.has_newer else unseen, has_older=page.has_older)
+        self.header.newer.show_parts("Newest" if page.has_newer else unseen)
+        self.header.newer.setVisible(bool(page.has_newer or unseen))
+        self.rows.offer_older(has_older=page.has_older)
         if self._loader is None:
             notice = "Not connected."
         elif not self._has_page:
@@ -419,7 +421,7 @@ class TimelinePanel(QWidget):
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
-        rows.newer.clicked.connect(self.follow_present)
+        header.newer.clicked.connect(self.follow_present)
         rows.older.clicked.connect(lambda: self._load(Pager.older))
         rows.verticalScrollBar().valueChanged.connect(self._scrolled)
         rows.customContextMenuRequested.connect(self._show_menu)

@@ -22,7 +22,6 @@ from helios_desktop.qt.wording.event_text import fault_symbol, lasting_colour
 
 _SYMBOLS: Final = {
     "snapshot": "database",
-    "peer_change": "plus",
     "outage": "cross",
     "latency_rise": "warning",
     "no_data": "question",
@@ -84,7 +83,11 @@ class RowDelegate(QStyledItemDelegate):
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         else:
             symbol = _symbol(row)
-            is_loud = row.is_lasting or row.kind in {RowKind.OUTAGES, RowKind.FAULTS} or row.type == "latency_rise"
+            is_loud = (
+                row.is_lasting
+                or row.kind in {RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS}
+                or row.type == "latency_rise"
+            )
             colour = lasting_colour(symbol, theme) if is_loud else theme.text_tertiary
             colour = theme.accent if row.is_election else colour
             draw_symbol(painter, symbol, centre, colour, scaled(px + 1))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from PySide6.QtCore import QEvent, QItemSelectionModel, QPoint, QRect, Qt, Signal
+from PySide6.QtCore import QEvent, QItemSelectionModel, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
@@ -58,11 +58,10 @@ class RowList(QListView):
         self.viewport().setCursor(Qt.CursorShape.PointingHandCursor)
         model.about_to_change.connect(self._note_position)
         model.changed.connect(self._keep_position)
-        self.newer, self.older = QPushButton(self), QPushButton("Older rows", self)
-        """The first leads to the rows that arrived while the list was held, the second stands in for scrolling."""
-        for button in (self.newer, self.older):
-            button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
-            button.hide()
+        self.older = QPushButton("Older rows", self)
+        """Stands in for scrolling, if the loaded rows all fit."""
+        self.older.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+        self.older.hide()
 
     @property
     def current(self) -> Row | None:
@@ -109,23 +108,14 @@ class RowList(QListView):
             self.delegate.pointed = nearest
             self.viewport().update()
 
-    def show_others(self, newer: str, *, has_older: bool) -> None:
-        """Show or hide the buttons that lead to rows that are not listed.
-
-        Args:
-            newer: The text of the upper button, such as `3 new`; "" hides it.
-            has_older: Older rows exist. Their button appears only if the list is too short to scroll.
-        """
-        self.newer.setText(newer)
-        self.newer.setVisible(bool(newer))
+    def offer_older(self, *, has_older: bool) -> None:
+        """Show the button for older rows if there are any, and scrolling cannot load them."""
         self.older.setVisible(has_older and not self.verticalScrollBar().maximum())
-        self._place_buttons()
+        self._place_button()
 
-    def _place_buttons(self) -> None:
-        first = self._row_px if self.selectionModel().isSelected(self.indexAt(QPoint())) else 0
-        for button, top in ((self.newer, first), (self.older, self.height() - self._row_px)):
-            button.resize(button.sizeHint().width(), self._row_px)
-            button.move((self.width() - button.width()) // 2, top)
+    def _place_button(self) -> None:
+        self.older.resize(self.older.sizeHint().width(), self._row_px)
+        self.older.move((self.width() - self.older.width()) // 2, self.height() - self._row_px)
 
     def show_notice(self, text: str) -> None:
         """Show a placeholder sentence that explains why the list is empty. Pass "" once the list has rows."""
@@ -243,7 +233,7 @@ class RowList(QListView):
     def paintEvent(self, event: QPaintEvent) -> None:
         """Say why the list is empty, keep the buttons off the selected row, and remember which rows are visible."""
         super().paintEvent(event)
-        self._place_buttons()
+        self._place_button()
         if not self._model.lines:
             painter = QPainter(self.viewport())
             painter.setFont(ui_font(measures_for(self.window().width()).body))

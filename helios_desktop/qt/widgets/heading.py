@@ -21,11 +21,13 @@ class Headline(NamedTuple):
         text: The state in a few words.
         duration: How long the state has lasted, as text; "" to leave it out.
         sentence: The consequence, for the second line.
+        warning: What follows it in amber, or "".
     """
 
     text: str
     duration: str
     sentence: str
+    warning: str = ""
 
 
 class Heading(QWidget):
@@ -35,14 +37,15 @@ class Heading(QWidget):
         super().__init__()
         self._symbol = Symbol()
         self.title, self.duration, self.sentence = Text("emphasis", MEDIUM), Text("faint"), Text("dim")
+        self.warning = Text("warning")
         self._shown: tuple[Headline, str, QColor | None] | None = None
-        for label in (self.title, self.sentence):
+        for label in (self.title, self.sentence, self.warning):
             label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
             label.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        for part in (self, self.duration, self.sentence):
+        for part in (self, self.duration):
             part.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         first = hbox(self._symbol, self.title, self.duration, gap=_GAP, grows=self.duration)
-        self.setLayout(vbox(first, self.sentence, gap=4))
+        self.setLayout(vbox(first, hbox(self.sentence, self.warning, None), gap=0))
 
     def display(self, headline: Headline, symbol: str = "", symbol_colour: QColor | None = None) -> None:
         """Show a headline.
@@ -53,7 +56,7 @@ class Heading(QWidget):
             symbol_colour: None for the colour of the text.
         """
         self._shown = headline, symbol, symbol_colour
-        measures, (text, duration, sentence) = measures_for(self.window().width()), headline
+        measures, (text, duration, sentence, warning) = measures_for(self.window().width()), headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
@@ -63,6 +66,8 @@ class Heading(QWidget):
         self.title.display(text, px)
         self.duration.display(duration, px)
         self.sentence.display(sentence, measures.title)
+        self.warning.display(warning, measures.title)
+        self.warning.setVisible(bool(warning))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
         """Follow the size of the window."""

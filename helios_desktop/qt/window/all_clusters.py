@@ -21,7 +21,7 @@ from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
+from helios_desktop.qt.clusters.open_clusters import WORST_FIRST, state_of
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
@@ -263,7 +263,7 @@ class ClusterCard(RowButton):
         self._title.display(headline.text, px)
         self._duration.display(headline.duration, px)
         show_font(self._sentence, measures.title)
-        show_text(self._sentence, headline.sentence)
+        show_text(self._sentence, f"{headline.sentence} {headline.warning}".rstrip())
         self._commits.display("Commits", measures.body)
         self._rate.display(rate_text(summary.commits), measures.title)
         self._keep_rows(len(summary.nodes))
@@ -335,14 +335,14 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     source = opened.monitor
     if source is None:
         headline = Headline("Not connected", "", opened.message or "Connecting…")
-        return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, Health.UNKNOWN, headline)
+        return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, state_of(opened)[0], headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)
     problem = problems.update(active_observers(state), now_ns)
     return ClusterSummary(
         opened.shown_config.name,
         environment_of(source),
-        health.level,
+        state_of(opened)[0],
         headline_of(state, health, problem, now_ns),
         tuple(cards_of(state, health, now_ns, view.times)),
         _current_commits(source, is_stopped=health.writes is Writes.STOPPED),

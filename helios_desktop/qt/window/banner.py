@@ -280,6 +280,7 @@ class Banner(QFrame):
             self._offered_gateway = only.name
             guessed = guess_gateways(source.config.addresses[0], only.node, view.latest)
             self.addresses.setText(", ".join(str(address) for address in guessed))
+            self.addresses.setCursorPosition(0)
         cause = f"You see only {only.node}."
         step = view.names.shorten(f"Add the gateways of {names_text(others)}:")
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
@@ -345,7 +346,7 @@ class Banner(QFrame):
         row.addWidget(self._symbol)
         row.addWidget(self.label, 1)
         row.addWidget(self.countdown)
-        row.addWidget(self.addresses)
+        row.addWidget(self.addresses, 1)
         for button in self._buttons:
             row.addWidget(button)
         self.hide()

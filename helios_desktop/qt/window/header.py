@@ -47,6 +47,8 @@ from helios_desktop.qt.wording.connection_text import (
     connection_summary,
     needs_sign_in,
     recording_text,
+    shown_level,
+    warning_text,
 )
 
 _MINUTE_NS: Final = 60 * NS
@@ -166,8 +168,7 @@ class Header(QFrame):
             health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
         elif self._is_disconnected:
             health = ClusterHealth(headline=headline.text, detail=headline.sentence)
-        # A single gateway is no reason for alarm.
-        self._level = level = Health.HEALTHY if health.is_partial else health.level
+        self._level = level = shown_level(view.state, health)
         show_health(self, level)
         is_plain = health.is_partial or view.missing
         colour = view.theme.healthy if level is Health.HEALTHY else self._band.emphasis
@@ -177,7 +178,7 @@ class Header(QFrame):
         if headline != self.headline:
             self.headline = headline
             self.setAccessibleName(headline.text)
-            self.setAccessibleDescription(headline.sentence)
+            self.setAccessibleDescription(f"{headline.sentence} {headline.warning}".rstrip())
             show_tip(self, health.text)
             self._announce(health)
         self._show_bar()
@@ -186,10 +187,14 @@ class Header(QFrame):
     def _announce(self, health: ClusterHealth) -> None:
         """Announce a new state, but not the figures that change while it lasts."""
         faults = [(finding.cause, finding.nodes) for finding in health.findings]
-        observers = self._view.state.observers.values() if self._level is Health.UNKNOWN else ()
+        observers = self._view.state.observers.values() if health.level is Health.UNKNOWN else ()
         logins = [observer.name for observer in observers if needs_sign_in(observer)]
-        state = (self._level, health.leader, faults, logins) if self._view.is_present else self.headline.text
-        text = f"{self.headline.text}. {self.headline.sentence}"
+        state = (
+            (self._level, health.leader, faults, logins, bool(self.headline.warning))
+            if self._view.is_present
+            else self.headline.text
+        )
+        text = f"{self.headline.text}. {self.headline.sentence} {self.headline.warning}".rstrip()
         if state != self._announced and text != self._announcement and self.headline.text != LOADING:
             self._announced, self._announcement = state, text
             announce(self, text)
@@ -207,8 +212,7 @@ class Header(QFrame):
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
-        # With an incident, it is above the lanes.
-        self.domain.show_line(view.names.label if is_wide and view.description is None else "")
+        self.domain.show_line(view.names.label if is_wide else "")
         self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
         self._show_present()
         band = self._band
@@ -256,7 +260,8 @@ class Header(QFrame):
     def _show_present(self) -> None:
         view, live, health = self._view, self._view.live, self._view.latest_health
         self.live.setVisible(live is not None)
-        show_health(self.live, health.level if health.level in _WRONG and not view.is_present else Health.HEALTHY)
+        level = shown_level(view.latest, health)
+        show_health(self.live, level if level in _WRONG and not view.is_present else Health.HEALTHY)
         if live is not None and view.is_present:
             connections, unread = connection_summary(live.state, live.now_ns()), live.state.not_understood_text
             text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
@@ -351,4 +356,4 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."
     names = short_names(state.members)
-    return Headline(names.shorten(text), duration, names.shorten(sentence))
+    return Headline(names.shorten(text), duration, names.shorten(sentence), names.shorten(warning_text(state, now_ns)))

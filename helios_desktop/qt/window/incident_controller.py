@@ -4,7 +4,6 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
-from helios_desktop.core.graphs.graph import IncidentFocus
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.navigator import latest_version
@@ -21,7 +20,6 @@ class IncidentController:
 
     def __init__(self, view: ViewContext, panels: Panels) -> None:
         self._view, self._panels = view, panels
-        self._focus: IncidentFocus | None = None
         self._refreshed: tuple[object, ...] = ()
         view.leaving_cluster.connect(self._leave)
         view.time_changed.connect(self._update)
@@ -74,18 +72,5 @@ class IncidentController:
         return describe_incident(latest_version(incident, source), state, clock_style(view.times), last_ns)
 
     def _update(self) -> None:
-        description = self._description()
-        self._view.show_description(description)
-        focus = None if description is None else self._focus_of(description)
-        if focus != self._focus:
-            before, self._focus, charts = self._focus, focus, self._panels.charts
-            if focus and before and charts.focus and focus.keys == before.keys:
-                focus = focus._replace(keys=charts.focus.keys)  # the user may have added some
-            charts.show_incident(focus)
+        self._view.show_description(self._description())
         self._panels.side.refresh()
-
-    def _focus_of(self, description: IncidentDescription) -> IncidentFocus:
-        keys = self._panels.charts.selection.with_latency(description.graphs)
-        return IncidentFocus(
-            description.incident, description.span_ns, keys, tuple(mark.at_ns for mark in description.marks)
-        )

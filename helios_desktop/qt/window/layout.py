@@ -1,5 +1,6 @@
 """The title and the geometry of the window, how its parts share the height, and the order of the Tab key."""
 
+import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
@@ -8,22 +9,19 @@ from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.placed_graph import GAP_PX, MIN_GRAPH_PX, TITLE_PX
+from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, GAP_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX, TITLE_PX
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
 MINIMUM: Final = (640, 480)
-FIRST_GRAPH: Final = 180
-"""The height of the first plot, usually the latency, unless that leaves the timeline fewer than `GOOD_ROWS`."""
 MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
-INCIDENT_ROWS: Final = 6
-AXIS: Final = 28
+AXIS: Final = 24
 """The time axis, and the space between lanes and graphs."""
 _GRAPH_LIST_FROM_PX: Final = 1_200
-_GRAPH_LIST_SHARE: Final = 0.343
+_GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
 _VERSION: Final = 4
 
@@ -63,36 +61,42 @@ def graphs_px(graphs: int, graph: int) -> int:
     return AXIS + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
+def _least_px(graphs: int) -> int:
+    return MIN_GRAPH_PX if graphs == 1 else _average_px(graphs, OTHER_GRAPH_PX)
+
+
+def _average_px(graphs: int, other_px: int) -> int:
+    return math.ceil((FIRST_GRAPH_PX + (graphs - 1) * other_px) / graphs)
+
+
 def fit_graphs(room: int, wanted: int) -> Heights:
     """Return how many graphs fit, and the height per plot that fills the space. Both are 0 if no graph fits.
 
     Args:
         room: The height in pixels for the plots, their titles and the time axis.
-        wanted: The maximum number of graphs. Each plot needs at least `MIN_GRAPH_PX`.
+        wanted: The maximum number of graphs. A single plot needs at least `MIN_GRAPH_PX`.
     """
-    graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, MIN_GRAPH_PX) <= room), 0)
+    graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, _least_px(count)) <= room), 0)
     return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
-def share_height(room: int, graphs: int, measures: Measures, *, is_incident: bool = False) -> Heights:
+def share_height(room: int, graphs: int, measures: Measures) -> Heights:
     """Return how many graphs to show by default, and their height, so that the timeline keeps some rows.
 
     Args:
         room: The height below the lanes for graphs and timeline together, in pixels.
         graphs: The number of wanted graphs. The result can have fewer, or none.
         measures: Supplies the height of a timeline row.
-        is_incident: The graphs explain an incident, and leave the timeline only `INCIDENT_ROWS`.
     """
     room -= measures.row + 6  # the chips
     graphs = fit_graphs(room - MIN_ROWS * measures.row, graphs).graphs
     if not graphs:
         return Heights(0, 0)
-    most, wanted = (
-        (room - rows * measures.row - graphs_px(graphs, 0)) // graphs
-        for rows in (GOOD_ROWS, INCIDENT_ROWS if is_incident else WANTED_ROWS)
+    most, good, wanted = (
+        (room - rows * measures.row - graphs_px(graphs, 0)) // graphs for rows in (MIN_ROWS, GOOD_ROWS, WANTED_ROWS)
     )
-    good = MIN_GRAPH_PX + (0 if is_incident else (FIRST_GRAPH - MIN_GRAPH_PX) // graphs)
-    return Heights(graphs, max(MIN_GRAPH_PX, min(most, good), wanted))
+    least = min(most, _average_px(graphs, OTHER_GRAPH_PX))
+    return Heights(graphs, max(least, min(good, _average_px(graphs, MIN_GRAPH_PX)), wanted))
 
 
 def graph_list_width(width: int) -> int:

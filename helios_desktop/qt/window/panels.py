@@ -1,20 +1,23 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
+from functools import partial
 from typing import Final
 
 from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
 
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine
 from helios_desktop.core.graphs.samples import Point, time_ns
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
-from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
+from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu, offered_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeMenu
 from helios_desktop.qt.inspector.event_details import EventDetails
@@ -71,9 +74,9 @@ class Panels(QWidget):
         self.header = Header(view, lambda: self.side.is_open("why"), lambda: self.charts.range.selected is not None)
         self.banner = Banner(view)
         self.nodes = NodeCards(view)
-        self.why = IncidentDetails(view, tasks)
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings, tasks)
+        self.why = IncidentDetails(view, tasks, partial(offered_graphs, self.charts))
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(view, tasks, lambda: self.charts.range.chosen_length_s)
         self._peak = Peak()
@@ -241,7 +244,7 @@ class Panels(QWidget):
         self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX and self._view.has_graphs
         self._arrange(is_wide=is_wide)
-        self._place_graph_list(width)
+        self._place_graph_list()
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         is_chosen = 0 < share < 1 and self._view.has_graphs
         lanes, wanted = self.charts.lanes_px, len(self.charts.shown.wanted)
@@ -253,19 +256,23 @@ class Panels(QWidget):
         else:
             # A notice takes its room from the last rows of the timeline, so that it moves nothing.
             whole = height + (self.banner.height() if self.banner.isVisible() else 0)
-            graphs = share_height(whole - lanes, wanted, measures, is_incident=self.charts.focus is not None)
+            graphs = share_height(whole - lanes, wanted, measures)
             top = max(round(share * whole), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
             graphs = fit_graphs(top - lanes, wanted) if is_chosen else graphs
             self.splitter.setSizes([top, height - top])
         self.charts.set_heights(*graphs)
 
-    def _place_graph_list(self, width: int) -> None:
-        """Show the further graphs as a list if there is room, otherwise as a menu."""
-        list_px = graph_list_width(width) if self.side.isHidden() and self._view.has_graphs else 0
+    def _place_graph_list(self) -> None:
+        """Show the further graphs as a list if there is room and the server has metrics, otherwise as a menu."""
+        width, selection = self.window().width(), self.charts.selection
+        is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
+        has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
+        list_px = graph_list_width(width) if (self._is_wide or self.side.isHidden()) and has_metrics else 0
         self.graph_list.setVisible(list_px > 0)
         self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
         self.graph_list.setMinimumWidth(0 if self._is_wide else list_px)
         self.graph_list.setMaximumWidth(width if self._is_wide else list_px)
+        self.graph_list.setMaximumHeight(self.height() // 3 if self._is_wide else self.maximumHeight())
 
     def _open_graph_menu(self) -> None:
         button = self.timeline.header.more_graphs
@@ -326,8 +333,8 @@ class Panels(QWidget):
         rows = _splitter()
         rows.addWidget(self.timeline)
         rows.addWidget(self.warnings)
-        self._lists.addWidget(rows, 3)
-        self._lists.addWidget(self.graph_list, 2)
+        self._lists.addWidget(rows, 1)
+        self._lists.addWidget(self.graph_list)
         self._lists.setSpacing(0)
         for pane in (self._graphs_pane, self._lists_pane):
             pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
@@ -349,6 +356,8 @@ class Panels(QWidget):
         view.leaving_cluster.connect(self._clear_selection)
         view.source_changed.connect(self._show_source)
         view.navigator.incident_opened.connect(self._deselect)
+        self.why.graph_chosen.connect(partial(toggle_in_view, self.charts))
+        self.charts.shown.changed.connect(self.why.redraw)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)
@@ -364,8 +373,11 @@ class Panels(QWidget):
         self.charts.labels.sample_opened.connect(self._open_sample)
         self.timeline.pinned_ns = lambda: self.charts.visible_time(self.charts.pinned_ns)
         self.charts.reset.connect(self.timeline.follow_present)
-        self.timeline.page_changed.connect(lambda: self.charts.show_notes(self.timeline.page.notes))
+        self.timeline.page_changed.connect(
+            lambda: self.charts.show_rows(self.timeline.page.notes, self.timeline.page.periods)
+        )
         self.timeline.page_changed.connect(self._summarize)
+        self.charts.updated.connect(self._place_graph_list)
         self.charts.updated.connect(self._summarize)
         self.charts.event_activated.connect(self.timeline.select)
         self.inspector.event_activated.connect(self.seek)

@@ -107,6 +107,7 @@ def cards_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: Tim
     """
     members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
     cards = [_with_finding(_card(member, state, health, now_ns, times), member, health) for member in members]
+    cards = [_with_error(card, state, now_ns) for card in cards]
     names = short_names(state.members)
     return [card._replace(cause_parts=tuple(map(names.shorten, card.cause_parts))) for card in cards]
 
@@ -121,6 +122,15 @@ def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
         if span.role is not Role.UNKNOWN:
             return span.role, f"was {span.role.value}"
     return Role.UNKNOWN, "Unknown"
+
+
+def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
+    """Return the card with the error that its node sends instead of a status, if it does."""
+    observer = observers_by_node(state.observers.values()).get(card.node)
+    if observer is None or observer.error is None or not observer.has_error_for_status(now_ns):
+        return card
+    card = card._replace(values=(), cause_parts=(observer.error.value,))
+    return card if card.is_lost else card._replace(symbol="warning", state="Error", has_problem=True, is_past=False)
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:

@@ -7,11 +7,12 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down, missing_status_cause
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.state import NOT_CONNECTED, STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import recovery_advice
 from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -400,3 +401,33 @@ class ProblemTracker:
             "" if observer.connection.phase is Phase.POLLING else observer.connection.detail,
             diagnosis=observer.connection.diagnosis,
         )
+
+
+def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
+    """Return the level that colours a cluster. Being blind is trouble, and seeing only a part that works is not."""
+    if health.level is not Health.UNKNOWN or health.is_partial:
+        return Health.HEALTHY if health.is_partial else health.level
+    watched = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
+    is_on = off_since_ns(state, Topic.STATUS) is None
+    failing = (
+        observer.connection.lost_ns
+        or observer.has_error_for_status(state.now_ns)
+        or (is_on and observer.freshness.is_silent)
+        for observer in watched
+    )
+    return Health.DEGRADED if watched and all(failing) else Health.UNKNOWN
+
+
+def warning_text(state: ClusterState, now_ns: int) -> str:
+    """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
+    observers = state.observers.values()
+    rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+    errors = [
+        (error.at_ns, f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}.")
+        for observer in observers
+        if (error := observer.error) is not None
+        # If it took the place of a status, the next status begins a new steady period.
+        if observer.has_error_for_status(now_ns)
+        or error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)
+    ]
+    return " ".join([*(f"{rise.summary('')}." for rise in rises[:1]), *(text for _at_ns, text in sorted(errors)[-1:])])

@@ -14,7 +14,7 @@ PAST_S: Final = 165
 """A little less than the range of three minutes, so that the graphs choose that one, and are full."""
 CRASH_S: Final = 30
 RESTART_S: Final = 55
-SLOW_S: Final = 100
+SLOW_S: Final = 85
 _FAST_S: Final = 120
 _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5

@@ -342,7 +342,7 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
     return "The cluster had no leader." if outage.shortest_ns else "The election happened between two reports."
 
 
-def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[TimelineMark]:
+def _fault_marks(incident: Incident, part: Part) -> Iterator[TimelineMark]:
     """Yield the beginning and the end of the only kind of fault in an incident."""
     first, last, rule = part[0], max(part, key=lambda fault: fault.until_ns or 0), RULES[part[0].cause]
 
@@ -354,32 +354,29 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
     elif not first.is_begin_seen:
         yield TimelineMark(first.since_ns, "First seen;", "it may have begun earlier")
     elif rule.begins:
-        yield mark(first.since_ns, rule.begins, "(approximate time)")
+        yield mark(first.since_ns, rule.begins)
     if last.until_ns and all(fault.until_ns for fault in part) and rule.ends:
         if last.is_end_seen:
-            yield mark(last.until_ns, _LAST_MARKS.get(last.ending, rule.ends), seen)
+            yield mark(last.until_ns, _LAST_MARKS.get(last.ending, rule.ends))
         else:
             yield TimelineMark(last.until_ns, "Last seen;", "it may have ended later")
 
 
 def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...]:
     since_ns, outage = incident.since_ns, incident.outage
-    seen = "" if incident.is_logged else "(approximate time)"  # a live monitor sees a change only with the next report
     events = [event for part in parts for event in simultaneous_faults(part)]
     if len(events) == 1:
-        marks = list(_fault_marks(incident, events[0], seen))
+        marks = list(_fault_marks(incident, events[0]))
     else:
         marks = [
             TimelineMark(event[0].since_ns, capitalized(phrase(event, is_timed=True), *incident.nodes))
             for event in (events if len(events) < MAX_MARKS else parts)
         ]
     marks += {
-        clue.mark: TimelineMark(max(since_ns, clue.at_ns), clue.mark, seen if clue.kind == ELECTED_CLUE else "")
-        for clue in incident.clues
-        if clue.mark
+        clue.mark: TimelineMark(max(since_ns, clue.at_ns), clue.mark) for clue in incident.clues if clue.mark
     }.values()
     if outage is not None and outage.shortest_ns:
-        where = "(approximate time)" if outage.is_proved else "on the observed members (approximate time)"
+        where = "" if outage.is_proved else "on the observed members"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):

@@ -40,9 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if slow := slow_intervals(intervals):
             ms, report = median(interval.typical_ms for interval in slow), facts.evidence.contacts(leader)[peer]
             since_ns = max(slow[0].since_ns - slow[0].delay_ns, intervals[0].since_ns)
-            # The figure recovers at the pace of the fast link, which answers more requests.
-            lingers_ns = min(interval.delay_ns for interval in intervals)
-            bad[peer] = replace(slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=lingers_ns)
+            bad[peer] = replace(slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=slow[-1].delay_ns)
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {peer: is_fast(intervals, good_ms) for peer, intervals in links.items()}

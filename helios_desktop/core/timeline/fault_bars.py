@@ -1,0 +1,76 @@
+"""The lane *Faults* of window and report. It is made of the timeline's rows, and so cannot contradict them."""
+
+import math
+from collections.abc import Iterable, Sequence
+from operator import attrgetter
+from typing import NamedTuple
+
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import HEALTH
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.incident import nodes_of
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.hindsight import is_loss, is_trouble
+from helios_desktop.core.timeline.row import Row
+
+
+class FaultBar(NamedTuple):
+    """A fault, or several that overlap.
+
+    Attributes:
+        since_ns: The beginning, in epoch nanoseconds.
+        until_ns: The end; None while a fault lasts.
+        label: The node and a word or two, or only the nodes if there are several.
+        is_critical: A member was lost, or a row is critical.
+        rows: Its rows, oldest first.
+    """
+
+    since_ns: int
+    until_ns: int | None
+    label: str
+    is_critical: bool
+    rows: Sequence[Row]
+
+
+def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
+    """Return the bars for `Timeline.periods`, oldest first. A standing condition has none."""
+    groups: list[list[Row]] = []
+    end_ns = -math.inf
+    for row in sorted(filter(_has_bar, periods), key=attrgetter("at_ns")):
+        if row.at_ns > end_ns:
+            groups.append([])
+        groups[-1].append(row)
+        end_ns = max(end_ns, math.inf if row.is_lasting else row.until_ns)
+    return [
+        FaultBar(
+            rows[0].at_ns,
+            None if any(row.is_lasting for row in rows) else max(row.until_ns for row in rows),
+            _label(rows),
+            any(row.severity is Severity.CRITICAL or is_loss(row) for row in rows),
+            rows,
+        )
+        for rows in groups
+    ]
+
+
+def unusual_spans(periods: Iterable[Row]) -> list[tuple[float, float]]:
+    """Return start and end of each fault and each rise in latency, in epoch seconds. *Usually* leaves them out."""
+    rows = (row for row in periods if row.type == "latency_rise" or _has_bar(row))
+    return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)
+
+
+def _has_bar(row: Row) -> bool:
+    rule = None if row.fault is None else RULES.get(row.fault.cause)
+    return is_trouble(row) and (rule is None or rule.incident_topic == HEALTH)
+
+
+def _label(rows: Sequence[Row]) -> str:
+    faults = [row.fault for row in rows if row.fault]
+    if len(nodes := nodes_of(faults)) > 1:
+        return ", ".join(nodes) if len(nodes) <= 3 else count_text(len(nodes), "node")
+    if not faults:
+        return "no writes"
+    main = max(faults, key=lambda fault: (bool(fault.node), fault.weight))
+    word = RULES[main.cause].label if main.cause in RULES else main.cause
+    return f"{main.node} {'probably ' if main.is_probable else ''}{word[:1].lower()}{word[1:]}".lstrip()
