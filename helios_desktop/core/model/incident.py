@@ -420,6 +420,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.subject, self.opened_ns
 
     @property
+    def topic(self) -> str:
+        """Its `subject`, without the plus signs that tell incidents of one topic apart while several are open."""
+        return self.subject.rstrip("+")
+
+    @property
     def main(self) -> Fault:
         """The most important fault, as ranked by `Fault.weight`."""
         return max(self.faults, key=lambda fault: fault.weight)

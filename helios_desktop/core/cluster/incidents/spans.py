@@ -13,6 +13,8 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Ending, Span
 from helios_desktop.core.model.timestamps import NS
 
+WHOLE_CLUSTER: Final = ""
+"""The `Span.node` of what blames no member."""
 _MAX_TICK_NS: Final = 5 * NS
 """More of the time between two ticks does not count as observed. Our choice: two late ticks are enough for an alert."""
 _UNSEEN_NS: Final = 15 * NS
@@ -57,28 +59,38 @@ class TickFindings:
         """
         if not span.is_open:
             return span
-        gap_ns = max(0, self.now_ns - span.last_ns)
         if (found := self.spans.get(span.key)) is not None:
-            is_milder = RULES[span.cause].scope is Scope.CAUSE and (found.value or 0) < (span.value or 0)
-            measured = span if is_milder else found
-            return replace(
-                span,
-                until_ns=max(span.until_ns, found.until_ns),
-                last_ns=self.now_ns,
-                held_s=span.held_s + (gap_ns if self.is_exact else min(gap_ns, _MAX_TICK_NS)) / NS,
-                lingers_ns=found.lingers_ns,
-                detail=measured.detail,
-                value=measured.value,
-            )
+            return self._extended(span, found)
         if span.is_past:
             return replace(span, is_open=False)
-        if not (self.is_exact or self._is_replaced(span) or RULES[span.cause].is_visible(self.facts, span.node)):
-            return span
-        observed_ns = gap_ns if self.is_exact else min(gap_ns, NS)
+        would_be_found = self.is_exact or RULES[span.cause].is_visible(self.facts, span.node)
+        return self._ended(span) if would_be_found or self._is_replaced(span) else span
+
+    def _observed_ns(self, span: Span, most_ns: int) -> int:
+        """Return how much of the time since the span was last found counts as observed."""
+        gap_ns = max(0, self.now_ns - span.last_ns)
+        return gap_ns if self.is_exact else min(gap_ns, most_ns)
+
+    def _extended(self, span: Span, found: Span) -> Span:
+        is_milder = bool(span.value) if found.value is None else span.value is not None and found.value < span.value
+        keeps_peak = RULES[span.cause].scope is Scope.CAUSE
+        measured = span if is_milder and keeps_peak else found
+        return replace(
+            span,
+            until_ns=max(span.until_ns, found.until_ns),
+            last_ns=self.now_ns,
+            held_s=span.held_s + self._observed_ns(span, _MAX_TICK_NS) / NS,
+            lingers_ns=found.lingers_ns,
+            detail=measured.detail,
+            value=measured.value,
+        )
+
+    def _ended(self, span: Span) -> Span:
+        observed_ns, member = self._observed_ns(span, NS), self.facts.members.get(span.node)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
-        member = self.facts.members.get(span.node)
-        is_missing = span.is_lost and member is not None and member.reason is not None and not member.reason.evidence
-        is_end_seen = self.is_exact or (gap_ns <= _UNSEEN_NS and not is_missing)
+        is_unreported = member is not None and member.reason is not None and member.reason.evidence is None
+        was_just_found = self.now_ns - span.last_ns <= _UNSEEN_NS
+        is_end_seen = self.is_exact or (was_just_found and not (span.is_lost and is_unreported))
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def remembered(self) -> tuple[Span, ...]:
@@ -93,13 +105,15 @@ class TickFindings:
 
     def _new_spans(self, finding: Finding) -> Iterator[Span]:
         rule, now_ns = RULES[finding.cause], self.now_ns
-        since_ns = min(finding.since_ns or now_ns, now_ns)
+        since_ns = now_ns if finding.since_ns is None else min(finding.since_ns, now_ns)
         lingers_ns = 0 if self.is_exact else finding.lingers_ns or rule.lingers_ns
+        until_ns = now_ns - lingers_ns if finding.until_ns is None else finding.until_ns
         severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
         if rule.is_planned and finding.level is not Health.CRITICAL:
             severity = Severity.NOTICE
         can_be_lost = rule.scope is Scope.CAUSE and finding.level is not Health.HEALTHY
-        for node in ("",) if rule.scope is Scope.EFFECT or not finding.nodes else finding.nodes:
+        blames_nobody = rule.scope is Scope.EFFECT or not finding.nodes
+        for node in (WHOLE_CLUSTER,) if blames_nobody else finding.nodes:
             member = self.facts.members.get(node) if can_be_lost else None
             is_lost = member is not None and member.is_lost
             span = Span(
@@ -110,7 +124,7 @@ class TickFindings:
                 is_lost=is_lost,
                 is_past=finding.until_ns is not None,
                 since_ns=since_ns,
-                until_ns=max(since_ns, min(finding.until_ns or now_ns - lingers_ns, now_ns)),
+                until_ns=max(since_ns, min(until_ns, now_ns)),
                 found_ns=now_ns,
                 last_ns=now_ns,
                 lingers_ns=lingers_ns,
@@ -130,8 +144,10 @@ class TickFindings:
             within_ns: If that leadership ended more than this long before `at_ns`, the result is None.
         """
         for span in reversed(self.facts.state.leaderships[-20:]):
-            if max(span.since_ns, span.elected_ns or 0) < at_ns:
-                return span.leader if (span.until_ns or at_ns) >= at_ns - within_ns else None
+            was_elected = span.elected_ns is None or span.elected_ns < at_ns
+            if span.since_ns < at_ns and was_elected:
+                is_recent = span.until_ns is None or span.until_ns >= at_ns - within_ns
+                return span.leader if is_recent else None
         return None
 
     def _is_replaced(self, span: Span) -> bool:
@@ -146,7 +162,7 @@ class TickFindings:
         rule, state = RULES[span.cause], self.facts.state
         if rule.is_permanent:
             return Ending.EXPIRED
-        if span.node and span.node not in state.members:
+        if span.node != WHOLE_CLUSTER and span.node not in state.members:
             return Ending.REMOVED
         restarts = (change for change in state.changes if (change.kind, change.node) == ("restarted", span.node))
         has_restarted = any(span.since_ns <= change.at_ns and change.after_ns <= span.until_ns for change in restarts)
@@ -158,9 +174,10 @@ class TickFindings:
         if self.is_exact:
             return since_ns is not None
         first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)
-        watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
+        watched_ns = max([first_ns, *(span.until_ns for span in state.blind_spans[-1:] if span.until_ns is not None)])
         if since_ns is None:
             # A rule needs several reports to find a disturbance, so that is older than its finding.
             return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + _NOTICED_NS
+        began_with_watching = watched_ns - NS <= since_ns < watched_ns + _FOUND_NS
         # A lost member is known to have taken part until then.
-        return since_ns > first_ns and (is_lost or not watched_ns - NS <= since_ns < watched_ns + _FOUND_NS)
+        return since_ns > first_ns and (is_lost or not began_with_watching)
