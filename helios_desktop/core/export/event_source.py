@@ -3,13 +3,14 @@
 The window and the command line use the same source for a live cluster, a replay and a file.
 """
 
+import threading
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.files import open_reader, reading
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
@@ -23,6 +24,43 @@ EVERYTHING: Final = EventFilter()
 """The filter that selects all events."""
 
 
+class KeptTimeline:
+    """Lets the count, the preview and the file of one export share a timeline, one thread at a time."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._opened: tuple[JournalReader | None, Timeline] | None = None
+        self._is_closed = self._is_fed = False
+
+    @contextmanager
+    def use(self, source: "EventSource") -> Iterator[tuple[JournalReader | None, Timeline]]:
+        """Yield the reader and the timeline of `source`. Between two uses, no transaction holds up the journal."""
+        try:
+            with self._lock, ExitStack() as stack:
+                if self._opened is None:
+                    reader = None if source.path is None else open_reader(source.path)
+                    self._opened, self._is_fed = (reader, Timeline(reader)), False
+                reader, timeline = self._opened
+                if reader is not None:
+                    stack.enter_context(reading(reader.path))
+                    stack.enter_context(reader.snapshot())
+                live, self._is_fed = None if self._is_fed else source.live, True
+                timeline.update(live)
+                yield reader, timeline
+        finally:
+            if self._is_closed:
+                self.close()
+
+    def close(self) -> None:
+        """Close the file, as soon as no thread uses it."""
+        self._is_closed = True
+        if self._lock.acquire(blocking=False):
+            if self._opened is not None and self._opened[0] is not None:
+                self._opened[0].close()
+            self._opened = None
+            self._lock.release()
+
+
 @dataclass(frozen=True)
 class EventSource:
     """The input of an export: a file, events in memory, or both.
@@ -33,6 +71,7 @@ class EventSource:
         cluster: The name of the cluster; "" to use the name in the file.
         addresses: The addresses of the gateways; empty to use those in the file.
         dropped: The number of older events that were dropped, if they were only in memory.
+        kept: Keeps the timeline from one `open` to the next; None to build it each time.
     """
 
     path: Path | None
@@ -40,6 +79,7 @@ class EventSource:
     cluster: str = ""
     addresses: tuple[str, ...] = ()
     dropped: int = 0
+    kept: KeptTimeline | None = None
 
     @contextmanager
     def open(self, query: Query) -> Iterator["SourceReader"]:
@@ -52,13 +92,7 @@ class EventSource:
             RecordingError: The file cannot be read.
             PatternError: The regular expression of the query is invalid or too slow.
         """
-        with ExitStack() as stack:
-            reader = None
-            if self.path is not None:
-                reader = stack.enter_context(opened(self.path))
-                stack.enter_context(reader.snapshot())
-            timeline = Timeline(reader)
-            timeline.update(self.live)
+        with closing(KeptTimeline()) as once, (self.kept or once).use(self) as (reader, timeline):
             yield SourceReader(self, reader, timeline, query)
 
 
@@ -115,7 +149,6 @@ def source_of(cluster: ClusterSource) -> EventSource:
     config, recording_path, log = cluster.config, cluster.recording_path, cluster.log
     addresses = tuple(str(address) for address in config.addresses)
     if recording_path is not None and cluster.recording is None:
-        # A replay shows the state at another time, so the state at the end is read from the file.
         return EventSource(recording_path, None, config.name, addresses)
     live = LiveFeed().take(log, cluster.state, cluster.now_ns())
     if recording_path is None or not recording_path.exists():

@@ -2,6 +2,7 @@
 
 import asyncio
 import csv
+import dataclasses
 import time
 from collections.abc import Coroutine, Sequence
 from datetime import UTC, tzinfo
@@ -14,7 +15,7 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, QPushButton, QRadioButton, QWidget
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
-from helios_desktop.core.export.event_source import EventSource, source_of
+from helios_desktop.core.export.event_source import EventSource, KeptTimeline, source_of
 from helios_desktop.core.export.events_file import (
     Exported,
     ExportRequest,
@@ -76,7 +77,8 @@ class ExportDialog(WritingDialog):
         super().__init__("Export", default_path(shown, file_format.suffix, folder), self._write_chosen, tasks, parent)
         self._settings = settings
         self._clicked = file_format  # for a name whose suffix stands for no format
-        self._source = source_of(view.live or shown)
+        self._kept = KeptTimeline()
+        self._source = dataclasses.replace(source_of(shown), kept=self._kept)
         self._running: dict[str, asyncio.Task[None]] = {}
         self._counts: dict[Query, int] = {}
         self._row_size, self._previewed = 0.0, 0
@@ -102,6 +104,7 @@ class ExportDialog(WritingDialog):
         """Cancel any counting and reading, and close the dialog with `result`, a `QDialog.DialogCode`."""
         for task in self._running.values():
             self._tasks.cancel(task)
+        self._kept.close()
         super().done(result)
 
     @property
