@@ -36,7 +36,7 @@ check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and 
 
 # Code for Linux is unreachable on the other systems. Each has its own cache, or the runs would invalidate each other's.
 MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server/helios_gateway resources
-lint: ## run ruff, import-linter, deptry, and mypy for Linux, macOS and Windows
+lint: ## run ruff, import-linter, deptry, vulture, and mypy for Linux, macOS and Windows
 	@packaging/make-venv.sh check $(VENV)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
@@ -44,6 +44,7 @@ lint: ## run ruff, import-linter, deptry, and mypy for Linux, macOS and Windows
 	$(MYPY_PRODUCT) --platform darwin --cache-dir .mypy_cache/darwin
 	$(MYPY_PRODUCT) --platform win32 --cache-dir .mypy_cache/win32
 	$(BIN)/lint-imports --no-cache
+	$(BIN)/vulture
 	$(BIN)/deptry helios_desktop server resources --extend-exclude server/examples
 
 coverage: ## run all tests, and write their branch coverage to build/coverage

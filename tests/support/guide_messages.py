@@ -43,3 +43,6 @@ def reconnect(guide: Guide, gap_s: int = 30) -> None:
 def restart(guide: Guide) -> None:
     guide.now_ns += 3 * NS
     guide.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
+
+
+UNSUBSCRIBE_FRAME = '{"type":"unsubscribe"}'

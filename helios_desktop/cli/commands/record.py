@@ -108,8 +108,9 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
         raise CommandError(ExitCode.FAILURE, " ".join(sentences)) from None
     try:
         with closing(open_journal(path)) as connection:
-            Writer(connection).describe({MANIFEST: encode_manifest(manifest)})
-            connection.execute("PRAGMA journal_mode = DELETE")
+            writer = Writer(connection)
+            writer.describe({MANIFEST: encode_manifest(manifest)})
+            writer.make_single_file()
     except FAILURES as error:
         message = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."
         print_message(err, message)

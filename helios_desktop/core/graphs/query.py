@@ -26,7 +26,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
-from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow, SampleRow
+from helios_desktop.core.journal.reader import JournalReader, RunRow, SampleRow
 from helios_desktop.core.journal.search import latest_incidents
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
@@ -112,11 +112,9 @@ def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterat
         since_ns: The start of the range, in epoch nanoseconds.
         until_ns: The end of the range, which is excluded.
     """
-    runs = reader.runs()
-    for run, end in zip(runs, [*(later.first_seq for later in runs[1:]), LAST], strict=False):
-        of_run = "first_seq >= ? AND first_seq < ?", run.first_seq, end
+    for run in reader.runs():
         with reader.snapshot():
-            oldest, newest = reader.first_chunk(*of_run), reader.last_chunk(*of_run)
+            oldest, newest = reader.chunk_from(run.first_seq), reader.last_chunk_of(run)
             if oldest is None or newest is None or oldest.first_ns >= until_ns or newest.last_ns < since_ns:
                 continue
             span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
@@ -155,8 +153,8 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
     for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
         room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
-        found = latest_incidents(reader, "at_ns >= ? AND at_ns < ?", first_ns, end_ns)
-        events = deque((event.body for _first, _last, event in found), _MAX_INCIDENTS)
+        found = latest_incidents(reader, span_ns=(first_ns, end_ns))
+        events = deque((event.body for _number, event in found), _MAX_INCIDENTS)
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
         periods.insert(0, Period(first_ns, end_ns, with_roles, series, _latest_versions(events), is_reduced))
     return periods

@@ -170,6 +170,15 @@ class Writer:
         self._run = row[0]
         return True
 
+    def delete_gap(self, gap: RecordingGap) -> None:
+        """Forget a gap that has been filled."""
+        with self._connection:
+            self._connection.execute("DELETE FROM gap WHERE since_ns = ? AND reason = ?", (gap.since_ns, gap.reason))
+
+    def make_single_file(self) -> None:
+        """Move the write-ahead log into the file, so that the file alone can be copied."""
+        self._connection.execute("PRAGMA journal_mode = DELETE")
+
     def describe(self, about: Mapping[str, str]) -> None:
         """Add or replace entries of the table `meta`, such as "cluster" (its name), "environment" and "sources"."""
         with self._connection:

@@ -21,7 +21,7 @@ from helios_desktop.core.journal.database import salvage_meta
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
-from helios_desktop.core.journal.retention import delete_before, read_wake_times
+from helios_desktop.core.journal.retention import delete_before
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import run_ends
@@ -168,7 +168,7 @@ def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
         if not history.about.get(CLOCK_DIFFERS):
             with suppress(RecordingError), opened(history.path) as reader:
                 chunks = [RunPart(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks()]
-                spans += without_sleep(chunks, read_wake_times(reader.connection))
+                spans += without_sleep(chunks, reader.wake_times())
         elif abs(now_ns - history.last_ns) < age_s * NS:
             return
     limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS

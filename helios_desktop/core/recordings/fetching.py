@@ -17,7 +17,7 @@ from typing import Final
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
+from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.recordings.saving import insert
 from helios_desktop.core.sources.net.failures import CallError
@@ -64,8 +64,8 @@ def _newest_gap(journal: Path) -> RecordingGap | None:
 
 
 def _close_gap(journal: Path, gap: RecordingGap) -> None:
-    with closing(open_journal(journal)) as connection, connection:
-        connection.execute("DELETE FROM gap WHERE since_ns = ? AND reason = ?", (gap.since_ns, gap.reason))
+    with closing(open_journal(journal)) as connection:
+        Writer(connection).delete_gap(gap)
 
 
 def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:

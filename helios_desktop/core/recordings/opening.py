@@ -141,10 +141,7 @@ def version_remark(reader: JournalReader) -> str:
 
 def _is_intact(reader: JournalReader) -> bool:
     """Return whether SQLite finds no damage."""
-    if reader.path.stat().st_size > _MAX_CHECKED_BYTES:
-        return True
-    (found,) = reader.connection.execute("PRAGMA quick_check(1)").fetchone()
-    return bool(found == "ok")
+    return reader.path.stat().st_size > _MAX_CHECKED_BYTES or not reader.find_damage(1, is_quick=True)
 
 
 def config_of_recording(manifest: Manifest, path: Path) -> ClusterConfig:

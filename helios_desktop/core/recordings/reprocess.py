@@ -91,20 +91,12 @@ def start_checkpoints(
     start = slice_start(reader, time_slice, on_progress)
     state = start.state
     first = CheckpointRow(before, state.now_ns, run.id, start.next_event, FOLD_VERSION, store(state), start.samples)
-    following = _first_within(reader, time_slice)
-    if following is None:
+    following = reader.checkpoint_from(time_slice.first_seq)
+    if following is None or following.run != run.id or following.seq > time_slice.last_seq:
         return (first,)
     projection = start.projection()
     _advance(projection, replay_steps(reader, run, before, following.seq), on_progress)
     return first, replace(following, samples=new_samples(projection.series, {}))
-
-
-def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow | None:
-    (seq,) = reader.connection.execute(
-        "SELECT min(seq) FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ?",
-        (time_slice.run.id, time_slice.first_seq, time_slice.last_seq),
-    ).fetchone()
-    return None if seq is None else reader.checkpoint(seq)
 
 
 def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_progress: OnProgress) -> None:

@@ -14,7 +14,6 @@ from pathlib import Path
 from msgspec.structs import replace as replace_fields
 
 from helios_desktop.core.cluster.history.series import SamplesError, longest_samples, split_samples
-from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.copying import (
     CopyPart,
     TimeSlice,
@@ -182,8 +181,8 @@ def _reading(source: Path, target: Path) -> Iterator[JournalReader]:
     with opened(source) as reader:
         if target.exists() and target.samefile(source):
             raise RecordingError(f"{target} is the source recording. Choose another file name.")
-        reader.connection.execute("BEGIN")
-        yield reader
+        with reader.snapshot():
+            yield reader
 
 
 def _copy(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], work: Progress) -> None:
@@ -278,11 +277,9 @@ def _is_adjacent(last: TimeSlice, part: CopyPart) -> bool:
 def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
     """Return the time up to which the checkpoints of a part have samples, and the samples of the last one."""
     time_slice = part.time_slice
-    last = reader.connection.execute(
-        "SELECT at_ns, samples FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ? ORDER BY seq DESC LIMIT 1",
-        (time_slice.run.id, time_slice.first_seq - 1, time_slice.last_seq),
-    ).fetchone()
-    in_part = [] if last is None else [(int(last[0]), inflate(last[1]))]
+    last = reader.checkpoint(time_slice.last_seq)
+    is_own = last is not None and last.run == time_slice.run.id and last.seq >= time_slice.first_seq - 1
+    in_part = [(last.at_ns, last.samples)] if last and is_own else []
     return max([*in_part, *((state.at_ns, state.samples) for state in part.states)], default=(0, b""))
 
 

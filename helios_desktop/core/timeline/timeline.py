@@ -1,24 +1,21 @@
 """The timeline of a recording or of a live cluster: pages of rows, their counts, and all of them for exports."""
 
 import heapq
-import json
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import dropwhile, islice, takewhile
 from operator import attrgetter, itemgetter
-from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.incidents.grouping import open_incident_events
-from helios_desktop.core.cluster.ingest.duplicates import SAME_CHANGE_WITHIN_NS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.manifest import missing_spans
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.journal.search import event_heads, latest_incidents
+from helios_desktop.core.journal.search import event_heads, events_and_wins, latest_incidents
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
@@ -28,12 +25,6 @@ from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_ro
 from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
-
-_FOR_CONTEXT: Final = (
-    "id >= ? AND id < ? AND id IN (SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?)) "
-    "UNION ALL SELECT id FROM event WHERE type = 'state_change' AND NOT is_derived AND summary LIKE '%→%leader%')"
-)
-"""The condition for the stored events that `Context` needs."""
 
 
 @dataclass(frozen=True)
@@ -67,7 +58,7 @@ class LiveFeed:
 
     def __init__(self) -> None:
         self._log: EventLog | None = None
-        self._end = self._revision = self._last_ns = 0
+        self._end = self._revision = 0
 
     def take(self, log: EventLog, state: ClusterState, now_ns: int) -> LiveUpdate:
         """Return what is new since the last call. Pass every update to the same `Timeline`, in order.
@@ -80,10 +71,10 @@ class LiveFeed:
         is_new = log is not self._log
         first = log.first if is_new else max(self._end, log.first)
         numbers = list(range(first, log.end))
-        if not is_new and log.revision != self._revision:
-            numbers[:0] = log.select(EventFilter(since_ns=self._last_ns - SAME_CHANGE_WITHIN_NS), 0, first)
+        if not is_new:
+            numbers[:0] = sorted(number for number in log.replaced_since(self._revision) if number < first)
         events = [(number, event) for number in numbers if (event := log.get(number)) is not None]
-        self._log, self._end, self._revision, self._last_ns = log, log.end, log.revision, state.now_ns
+        self._log, self._end, self._revision = log, log.end, log.revision
         return LiveUpdate(events, log.start, max(first, log.complete_from), log.end, is_new, state, now_ns)
 
 
@@ -160,7 +151,7 @@ class Timeline:
         if self._live is None and self._periodic is not None:
             self._periodic.end = self._stored_until = end
         first, until = self._read_until, min(end, self._stored_until)
-        is_thinned = _count_chunks(reader, self._chunk_count[0]) < self._chunk_count[1]
+        is_thinned = reader.count_chunks(self._chunk_count[0]) < self._chunk_count[1]
         # The time since the previous run is only known to be missing once the live run has been written.
         has_live_run = self._live is not None and end > self._live.start
         if has_live_run is not self._had_live_run or is_thinned or (self._live is None and first < until):
@@ -172,16 +163,16 @@ class Timeline:
             self._context.keep(lambda number: number >= end or number in stored)
             self._periodic.forget_chunks()
         if first < until:
-            for found in reader.notable_events(_FOR_CONTEXT, first, until, json.dumps(sorted(CONTEXT_TYPES))):
+            for found in events_and_wins(reader, CONTEXT_TYPES, first, until):
                 if self._index.kept.get(found.id) is None and (event := found.event()) is not None:
                     self._context.add(found.id, event)
-            for _first, number, latest in latest_incidents(reader, "id >= ? AND id < ?", first, until):
+            for number, latest in latest_incidents(reader, first, until):
                 self._context.add(number, latest)
             self._index.add_stored(reader, first, until)
             self._read_until = until
         if self._live is not None and self._read_until >= self._stored_until:
             self._read_until = self._live.end
-        self._chunk_count = end, _count_chunks(reader, end)
+        self._chunk_count = end, reader.count_chunks(end)
 
     def _read_runs(self, reader: JournalReader) -> None:
         runs = reader.runs()
@@ -327,10 +318,6 @@ class Timeline:
                 event = None if row.event is None or matcher.is_empty else self.event(row.event)
                 self._matches[row.key] = row.text, row.matches(timeless, matcher, event)
         return [row for row in rows if self._matches[row.key][1]]
-
-
-def _count_chunks(reader: JournalReader, before: int) -> int:
-    return int(reader.select("SELECT count(*) FROM chunk WHERE first_event < ?", before)[0][0])
 
 
 def read_timeline(reader: JournalReader) -> Timeline:

@@ -18,12 +18,6 @@ def draw_horizontal_line(painter: QPainter, x: float, y: float, width: float, co
     painter.fillRect(QRectF(x, round((y - thickness / 2) * ratio) / ratio, width, thickness), colour)
 
 
-def draw_marker(painter: QPainter, x: float, y: float, height: float, colour: QColor) -> None:
-    """Draw a vertical line one pixel wide at `x`, from `y` down to `y + height`."""
-    ratio = painter.device().devicePixelRatioF()
-    painter.fillRect(QRectF(round(x * ratio) / ratio, y, max(1, math.floor(ratio)) / ratio, height), colour)
-
-
 def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int) -> None:
     """Draw a dashed line from `x` to `x + width`, `px` thick and centred on `y`. This changes the painter's pen."""
     pen = QPen(colour, px)

@@ -90,7 +90,6 @@ class Theme:
         on_critical: Text on `critical_fill`.
         on_critical_secondary: Muted text on `critical_fill`.
         on_critical_hairline: Lines on `critical_fill`.
-        no_leader: The background of the cause of an outage.
         no_leader_certain: A time that certainly was without writes.
         dialog: Dialogs, menus and the command palette.
         dialog_button: A button or a selected row on `dialog`.
@@ -123,7 +122,6 @@ class Theme:
     on_critical: QColor
     on_critical_secondary: QColor
     on_critical_hairline: QColor
-    no_leader: QColor
     no_leader_certain: QColor
     dialog: QColor
     dialog_button: QColor
@@ -213,7 +211,6 @@ DARK: Final = Theme(
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),
     on_critical_hairline=QColor("#d9726c"),
-    no_leader=QColor("#3a1a18"),
     no_leader_certain=QColor("#572420"),
     dialog=QColor("#191c21"),
     dialog_button=QColor("#2a2f36"),
@@ -246,7 +243,6 @@ LIGHT: Final = Theme(
     on_critical=QColor("#ffffff"),
     on_critical_secondary=QColor("#ffe3e0"),
     on_critical_hairline=QColor("#d9726c"),
-    no_leader=QColor("#fbdad7"),
     no_leader_certain=QColor("#f3b9b4"),
     dialog=QColor("#fcfcfd"),
     dialog_button=QColor("#e9ebef"),

@@ -75,7 +75,6 @@ class TimelineHeader(QWidget):
         self._has_error = self._has_message = False
         self._is_typing = False
         self.filter = EventFilter()
-        self.new_incidents = 0
         self.chips = Chips()
         self.newer = ToolButton(kind="filled")
         """Leads to the rows that arrived while the list was held."""
@@ -150,7 +149,6 @@ class TimelineHeader(QWidget):
 
     def show_new_incidents(self, count: int) -> None:
         """Show the number of incidents that the user has not seen on a button, as `3 new`; 0 hides the button."""
-        self.new_incidents = count
         self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())

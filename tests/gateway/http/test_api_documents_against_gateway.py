@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from jsonschema import Draft7Validator, Draft202012Validator
 
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions, create_app
@@ -26,6 +26,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.gateway import Served, serving
+from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 from tests.support.waiting import until
 
 Message = dict[str, Any]

@@ -15,7 +15,6 @@ def subscribe_frame(topics: frozenset[Topic]) -> str:
     return encode({"type": "subscribe", "data": wanted}).decode()
 
 
-UNSUBSCRIBE_FRAME: Final = '{"type":"unsubscribe"}'
 PING_FRAME: Final = '{"type":"ping"}'
 """Without a timestamp: the Go gateway disconnects a client whose timestamp it cannot parse."""
 

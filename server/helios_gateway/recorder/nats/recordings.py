@@ -243,7 +243,7 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
         return []
     bounds, slots = list[list[int]](), set[int]()
     with opened(path) as reader, reading(path), reader.snapshot():
-        chunks = reader.chunks("last_ns >= ? AND first_ns < ?", since_ns, until_ns, order="first_ns")
+        chunks = sorted(reader.chunks_during(since_ns, until_ns), key=lambda chunk: chunk.first_ns)
         # Not only the headers: a recorder that was frozen has a gap within a chunk.
         for line in (line for chunk in chunks for line in reader.lines(chunk)):
             if not since_ns <= (at_ns := line.received_ns) < until_ns:

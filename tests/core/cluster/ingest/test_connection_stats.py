@@ -14,8 +14,9 @@ from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind,
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live, types
+from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 
 
 def test_each_message_is_one_event() -> None:

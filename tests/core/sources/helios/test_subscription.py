@@ -10,7 +10,6 @@ from helios_desktop.core.model.event_types import topic_of, types_of
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.subscription import (
     PING_FRAME,
-    UNSUBSCRIBE_FRAME,
     Ignored,
     Ping,
     Refused,
@@ -20,6 +19,7 @@ from helios_desktop.core.sources.helios.subscription import (
     subscribe_frame,
 )
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
+from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 
 
 @given(st.frozensets(st.sampled_from(Topic)))
