@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
@@ -152,7 +152,7 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
     room = MAX_BYTES
     for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
-        room -= sum(line.times_s.nbytes + line.values.nbytes for line in series.values())
+        room -= series.size_bytes
         found = latest_incidents(reader, span_ns=(first_ns, end_ns))
         events = deque((event.body for _number, event in found), _MAX_INCIDENTS)
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
@@ -160,8 +160,8 @@ def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Pe
     return periods
 
 
-def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[SeriesKey, Samples], bool]:
-    """Decode and join the samples of successive checkpoints. Damaged samples are left out.
+def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
+    """Decode the samples of successive checkpoints. Damaged samples are left out.
 
     Args:
         rows: The samples of each checkpoint, newest first.
@@ -177,13 +177,28 @@ def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple[dict[Se
         with suppress(SamplesError):
             for key, tail in decode_samples(row.samples, is_after_gap=row.is_after_hole, only_extremes=room < 0):
                 tails.setdefault(key, []).append(tail)
-    series: dict[SeriesKey, Samples] = {}
-    for key in sorted(tails):
-        check_cancelled()
-        with suppress(ValueError):
-            times_s, values, breaks_s = arrays_of(tails.pop(key)[::-1])
-            series[key] = Samples(times_s, values, np.array(breaks_s))
-    return series, room < 0
+    return RecordedSeries(tails), room < 0
+
+
+class RecordedSeries:
+    """A `SeriesSource` that joins the `tails` of a series, given newest first, only when a graph asks for it."""
+
+    def __init__(self, tails: dict[SeriesKey, list[SeriesTail]]) -> None:
+        self._tails = tails
+        self._joined: dict[SeriesKey, Samples | None] = dict.fromkeys(sorted(tails))
+        self.size_bytes = sum(len(tail.times) + len(tail.values) for own in tails.values() for tail in own)
+
+    def keys(self) -> Collection[SeriesKey]:
+        """Return the keys of all series."""
+        return self._joined.keys()
+
+    def get(self, key: SeriesKey, /) -> Samples | None:
+        """Return the samples of a series; None if it is unknown or damaged."""
+        if key in self._tails:
+            with suppress(ValueError):
+                times_s, values, breaks_s = arrays_of(self._tails.pop(key)[::-1])
+                self._joined[key] = Samples(times_s, values, np.array(breaks_s))
+        return self._joined.get(key)
 
 
 def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> tuple[Observation, str] | None:

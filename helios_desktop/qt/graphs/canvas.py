@@ -289,10 +289,16 @@ class GraphCanvas(QWidget):
     def _show_selected_time(self) -> None:
         """Hold the axis while a time is selected, and bring that time into view."""
         at_ns, half_ns = self.pinned_ns, self.scale.span_ns // 2
+        is_drawn = self._held_ns is not None and self.visible_time(at_ns) and not self._is_stale
         self._held_ns = None if at_ns is None else max(at_ns, self._held_ns or self._drawn_ns)
         if at_ns is not None and not self.visible_time(at_ns) and self.range.selected is not None:
             self.range.select((at_ns - half_ns) / NS, (at_ns + half_ns) / NS)
-        self.redraw()
+        if is_drawn:  # only the line and the values move
+            self.show_values_at(self.pointed_ns)
+            self._describe()
+            self.updated.emit()
+        else:
+            self.redraw()
 
     def _visible_s(self, width: int) -> SpanS:
         at_ns, length_ns = self.pinned_ns, self.range.shown_length_s * NS
@@ -316,6 +322,7 @@ class GraphCanvas(QWidget):
         """
         self.pointed_ns = at_ns
         for graph in self.graphs:
+            graph.data = graph.data._replace(pointed_ns=self.visible_time(self.pinned_ns))
             graph.read(self._read_ns)
         self._fill_tables()
         self._show_times()
@@ -369,14 +376,17 @@ class GraphCanvas(QWidget):
         self.gutter = self._gutter_px()
         if self._plot_px != width:  # other names or labels need another width
             self.redraw()
+        self._describe()
+        self._lay_out()
+        self.update()
+        self.updated.emit()
+
+    def _describe(self) -> None:
         text = "; ".join(graph.text for graph in self.graphs)
         # A screen reader says each change of the widget with the focus. At a selected time, the values stand still.
         is_being_read = self.hasFocus() and self.pinned_ns is None and self.accessibleDescription()
         if text != self.accessibleDescription() and not is_being_read:
             self.setAccessibleDescription(text)
-        self._lay_out()
-        self.update()
-        self.updated.emit()
 
     def _visible_data(self, periods: Sequence[Period]) -> VisibleData:
         view = self.view

@@ -54,7 +54,7 @@ class NodeCards(QWidget):
         view = self._view
         cards = cards_of(view.state, view.health, view.now_ns, view.times)
         if view.missing:
-            cards = [card._replace(state=view.missing) for card in cards]
+            cards = [_blank(card, view.missing) for card in cards]
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
         # By the window's width, so that the side panel only makes the cards narrower.
         fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
@@ -84,6 +84,11 @@ class NodeCards(QWidget):
     def resizeEvent(self, _event: QResizeEvent) -> None:
         """Show as much as there is room for."""
         self.refresh()
+
+
+def _blank(card: Card, why: str) -> Card:
+    """It has no old values, so nothing is dimmed, and the card need not be styled twice."""
+    return card._replace(state=why, is_past=False, values=tuple(value._replace(is_old=False) for value in card.values))
 
 
 def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:

@@ -96,12 +96,14 @@ def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault
     for effect in sorted(effects, key=lambda effect: effect.rule.rank):
         if not _follows_from(effect, accounted if effect.held_s else [*causes, *accounted]):
             counted, accounted = [*counted, effect], [*accounted, effect]
-    named = [found for found in counted if not any(other.explains(found) for other in counted)]
+    explaining = [found for found in counted if found.rule.explains]
+    named = [found for found in counted if not any(other.explains(found) for other in explaining)]
+    lost = [found for found in named if found.spans[-1].is_lost and not found.is_lasting]
     owners = {
         symptom: max((found for found in named if found.explains(symptom)), key=symptom.overlap_ns, default=None)
         for symptom in causes
     }
-    faults = (_fault(found, [other for other in causes if owners[other] is found], named) for found in named)
+    faults = (_fault(found, [other for other in causes if owners[other] is found], lost) for found in named)
     return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
 
 
@@ -141,12 +143,12 @@ def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
     return bool(near) and covered_ns([*near, (effect.since_ns, effect.until_ns)]) - covered_ns(near) <= _AFTERMATH_NS
 
 
-def _fault(found: _Candidate, symptoms: Iterable[_Candidate], named: Iterable[_Candidate]) -> Fault:
+def _fault(found: _Candidate, symptoms: Iterable[_Candidate], lost: Iterable[_Candidate]) -> Fault:
     spans = [*found.spans, *(span for symptom in symptoms for span in symptom.spans)]
     first = min(spans, key=lambda span: (span.is_past, span.since_ns))  # what is found afterwards is dated less exactly
     last = _last_span(found, spans)
     # A member that stays lost keeps the time of its loss, even if the reason changes.
-    before = (other for other in named if other.node == found.node and other.spans[-1].is_lost and not other.is_lasting)
+    before = (other for other in lost if other.node == found.node)
     ends_ns = [other.until_ns for other in before if first.is_lost and other.spans[-1].last_ns < first.found_ns]
     is_peak_kept = found.rule.scope is Scope.CAUSE
     measured = max(found.spans, key=lambda span: ((span.value or 0) if is_peak_kept else 0, span.last_ns))
