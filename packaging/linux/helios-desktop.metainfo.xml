@@ -13,7 +13,7 @@
       It also watches etcd, and reads its logs.
     </p>
     <ul>
-      <li>All data is recorded and can be replayed in the same window</li>
+      <li>All data is recorded, and one click shows the cluster at any past time</li>
       <li>Each event explains what it means in Raft, and what to check</li>
       <li>A local demo cluster really runs Raft: stop its leader or partition its network, and see what happens</li>
     </ul>

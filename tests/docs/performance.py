@@ -17,6 +17,8 @@ DOCS: Final = HERE.parents[1] / "docs"
 PAGE: Final = """\
 # Performance
 
+{expected}
+
 {verdict}
 
 ![The worst figure of each benchmark, in per cent of its target](../pictures/performance-targets.svg)
@@ -45,6 +47,13 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 
 {methods}
 """
+EXPECTED: Final = {
+    "a bad week: start, until the first rows": "The window starts and shows its first rows in {}.",
+    "a bad week: going to a time in the night of elections": "A click shows a time in the worst night in {}.",
+    "a bad week: the slowest range": "Any time range is drawn within {}.",
+    "a bad week: the slowest word": "A search takes up to {}.",
+    "idle, with the bad night in view": "Left alone, the window needs {}.",
+}
 METHODS: Final = {
     "fan-out": "Processor time of the server per delivery, one message at a time. The peer is a loop of `send_str`.",
     "slow-client": "Ten messages per second to many clients, beside one whose buffers and queue are full.",
@@ -86,7 +95,8 @@ METHODS: Final = {
     ),
     "bad-week": (
         "A live window whose journal has a week of three Helios nodes, with an error every second for eight hours, and "
-        "an election every 20 s for another eight. Times are processor time until the program is idle again."
+        "an election every 20 s for another eight. Times are processor time until the program is idle again; "
+        "seeks and steps are the mean of five. A run within three hours of the first reuses the journal."
     ),
 }
 
@@ -104,11 +114,20 @@ class Bar:
 def performance_page(results: Results) -> str:
     """Return the page."""
     return PAGE.format(
+        expected="\n".join(_expected(results)),
         verdict="\n\n".join((verdict({name: result.figures for name, result in results.items()}), *_missing(results))),
         methods="\n".join(f"- `{name}`: {method}" for name, method in METHODS.items()),
         table="\n".join(_table(results)),
         measured=" ".join(_measured(results)),
     )
+
+
+def _expected(results: Results) -> Iterator[str]:
+    yield "What you can expect on two cores, with a bad week of three nodes, in processor time:\n"
+    figures = {figure.measure: figure for result in results.values() for figure in result.figures}
+    for measure, sentence in EXPECTED.items():
+        if measure in figures:
+            yield f"- {sentence.format(f'{figures[measure].value:.2g} {figures[measure].unit}')}"
 
 
 def _missing(results: Results) -> Iterator[str]:

@@ -46,7 +46,7 @@ class ChoiceBar(QFrame):
 class AddressField(QPlainTextEdit):
     """One address per line, or several with commas or spaces between them.
 
-    Tab leaves it and Enter accepts the dialog, as in a single-line field; Shift+Enter or Ctrl+Enter adds a line. Its
+    Tab leaves it, and Enter adds a line. On an empty line or with Ctrl, Enter accepts the dialog. Its
     height is already right when `textChanged` is emitted.
     """
 
@@ -57,7 +57,7 @@ class AddressField(QPlainTextEdit):
         self.setLineWrapMode(QPlainTextEdit.LineWrapMode.NoWrap)
 
         self.document().setDocumentMargin(2)
-        self.setToolTip("Addresses of one cluster: one per line (Shift+Enter), or separated by commas")
+        self.setToolTip("Addresses of one cluster: one per line, or separated by commas")
         self.textChanged.connect(self._fit)
         self.horizontalScrollBar().rangeChanged.connect(self._fit)
         self._fit()
