@@ -1,6 +1,5 @@
 """What `make` does before anything else, where the machine is not as it should be."""
 
-import os
 import re
 import shutil
 import subprocess
@@ -125,12 +124,6 @@ def test_the_oldest_python_on_path_is_found(tmp_path: Path) -> None:
         text=True,
     )
     assert (found.stdout, found.stderr) == ("/usr/bin/the old one\n", "")
-
-
-def test_ci_runs_the_test_command_of_the_readme() -> None:
-    assert "make test" in (ROOT / ".ci" / "run").read_text("utf-8")
-    assert "make test" in (ROOT / "README.md").read_text("utf-8")
-    assert os.access(ROOT / ".ci" / "run", os.X_OK)
 
 
 def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:

@@ -1,0 +1,167 @@
+"""The layout never depends on the state, trouble has a colour, and a plain server's latency is clear."""
+
+from collections.abc import Collection, Iterator
+
+import pytest
+from PySide6.QtCore import QPoint
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.style import measures
+from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import drawn
+from tests.support.fakes import FakeCluster, show
+from tests.support.waiting import until
+
+POINTS_14 = 14 * 96 / 72 / 13
+
+
+class PlainCluster:
+    """Five nodes that send only the guide's messages, with the latency as totals since the start."""
+
+    def __init__(self, watched: int = 5) -> None:
+        self.fake, self.nodes = FakeCluster(), [f"node{number}" for number in range(1, 6)]
+        self.watched, self.count, self.sum_ms = self.nodes[:watched], 1_000, 3_000.0
+        for node in self.watched:
+            self.fake.phase(node, Phase.LIVE)
+
+    def run(self, seconds: int, mean_ms: float = 3, silent: Collection[str] = (), error: str = "") -> None:
+        """Let time pass. The `silent` nodes send nothing, or only the `error`."""
+        for _period in range(seconds // 5):
+            self.count, self.sum_ms = self.count + 100, self.sum_ms + 100 * mean_ms + self.count % 7
+            for node in self.watched:
+                role = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "leader": "node1"}
+                figures = {"term": 4, "commit_index": self.count, "last_applied": self.count, "peers": self.nodes}
+                if node not in silent:
+                    self.fake.frame(node, "status", role | figures)
+                elif error:
+                    self.fake.frame(node, "error", {"error": error})
+            mean = {"count": self.count, "avg_value_ms": self.sum_ms / self.count}
+            if "node1" not in silent:
+                stats = mean | {"min_value_ms": 0.5, "max_value_ms": 750}
+                self.fake.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+            for _second in range(5):
+                self.fake.tick()
+
+
+async def settle(window: MainWindow) -> None:
+    for _level in range(3):
+        window.pacer.refresh()
+        await until(lambda: not window.panels.timeline.is_loading)
+        drawn(window.panels.charts)
+        QApplication.sendPostedEvents()
+
+
+def heights(window: MainWindow) -> list[tuple[float, float]]:
+    panels = window.panels
+    parts = (panels.header, *panels.nodes.cards.values(), panels.charts, panels.timeline)
+    plots = [(placed.area.top(), placed.area.height()) for placed in panels.charts.drawn]
+    return [*plots, *((part.mapTo(window, QPoint()).y(), part.height()) for part in parts)]
+
+
+@pytest.fixture(params=[1, POINTS_14])
+def least_px(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
+    monkeypatch.setattr(measures, "text_scale", lambda: request.param)
+    measure_text.cache_clear()
+    yield 180 if request.param == 1 else 120
+    measure_text.cache_clear()
+
+
+@pytest.mark.parametrize("size", [(1_366, 700), (1_280, 800), (2_560, 1_440)])
+async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size: tuple[int, int]) -> None:
+    cluster, panels = PlainCluster(), window.panels
+    cluster.run(40)
+    window.resize(*size)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    before = heights(window)
+    assert before[0][1] >= least_px
+    assert len({card.y() for card in panels.nodes.cards.values()}) == 1
+    assert min(panels.splitter.handle(1).size().width(), panels.splitter.handle(1).size().height()) <= 5
+    for step in (
+        lambda: cluster.run(30, silent={"node2"}),
+        lambda: user.click(panels.header.why),
+        lambda: user.click(panels.header.pause),
+        lambda: user.click(panels.nodes.cards["node3"]),
+        lambda: user.click(panels.charts, panels.charts.drawn[0].area.center().toPoint()),
+        lambda: user.press(window, "Esc"),
+    ):
+        step()
+        await settle(window)
+        assert heights(window) == before
+
+
+async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: MainWindow) -> None:
+    cluster = PlainCluster()
+    cluster.run(60)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    placed = window.panels.charts.drawn[0]
+    pens = {shown.line.name: placed.pen_of(shown.line) for shown in placed.graph.lines}
+    own = placed.style.colour_of("node1").name()
+    assert {name: (colour.name(), stroke.name) for name, (colour, stroke) in pens.items()} == {
+        "mean": (own, "SolidLine"),
+        "avg since start": (own, "DashLine"),
+    }
+    assert placed.graph.axis.top < 10
+    assert placed.graph.current["max since start"] == 750
+
+
+async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindow) -> None:
+    cluster, header = PlainCluster(watched=1), window.panels.header
+    cluster.run(50)
+    cluster.run(120, mean_ms=200)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    graph = window.panels.charts.graphs[0]
+    usual = graph.definition.usual_text(graph.legend_rows(None)[0].usual or 0)
+    assert header.heading.warning.isVisible()
+    assert header.headline.warning.endswith(f"(usually {usual}).")
+    assert header.property("health") == "healthy"
+    cluster.run(10)
+    await settle(window)
+    assert not header.heading.warning.isVisible()
+
+
+async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(window: MainWindow) -> None:
+    cluster, header = PlainCluster(), window.panels.header
+    cluster.run(20)
+    cluster.fake.frame("node2", "error", {"error": "disk full"})
+    show(window.view, cluster.fake.monitor)
+    for seconds, failing, warning in (
+        (55, (), "node2 reported an error: disk full."),
+        (10, (), ""),
+        (20, ("node3",), "node3 reported an error: no status."),
+        (5, (), ""),
+    ):
+        cluster.run(seconds, silent=failing, error="no status")
+        await settle(window)
+        assert header.headline.warning == warning
+        assert (window.panels.nodes.cards["node3"].card.cause == "no status") is bool(failing)
+
+
+async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> None:
+    cluster, header = PlainCluster(watched=1), window.panels.header
+    cluster.run(20)
+    cluster.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(15, silent={"node1"})
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    assert (header.headline.text, header.property("health")) == ("Not connected", "degraded")
+
+
+async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
+    cluster, charts = PlainCluster(), window.panels.charts
+    for silent in ((), ("node2",), (), ("node3",), ("node3", "node4")):
+        cluster.run(30, silent=silent)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    first, second = charts.drawn[0].style.faults
+    assert (first.label, second.label, second.until_ns) == ("node2 not responding", "node3, node4", None)
+    assert ((first.until_ns or 0) - first.since_ns) / NS == pytest.approx(35, abs=2)
+    for at_ns, words in ((first.since_ns + 10 * NS, "node2 did not respond"), (first.since_ns - 10 * NS, "")):
+        user.move(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
+        assert words in charts.toolTip() if words else not charts.toolTip()
