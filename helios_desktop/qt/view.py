@@ -225,7 +225,8 @@ class ViewContext(QObject):
         if self.missing:
             return Hindsight(ClusterHealth(headline=self.missing, detail=""))
         if self._past is None or self._past[0] != (selected, self.periods):
-            self._past = (selected, self.periods), hindsight(self.state, selected.at_ns, self.periods or ())
+            past = hindsight(self.state, selected.at_ns, self.periods or (), self.latest)
+            self._past = (selected, self.periods), past
         return self._past[1]
 
     @property

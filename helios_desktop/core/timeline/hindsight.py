@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.history.roles import leadership_intervals
 from helios_desktop.core.cluster.incidents.faults import covered_ns
 from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
@@ -62,13 +63,14 @@ class Hindsight(NamedTuple):
     incident: Incident | None = None
 
 
-def hindsight(state: ClusterState, at_ns: int, periods: Sequence[Row]) -> Hindsight:
+def hindsight(state: ClusterState, at_ns: int, periods: Sequence[Row], latest: ClusterState) -> Hindsight:
     """Return how the cluster was at a time.
 
     Args:
         state: The recorded state at that time. It supplies roles and writes, as far as no row says otherwise.
         at_ns: The time in epoch nanoseconds.
         periods: The result of `Timeline.periods`.
+        latest: The newest state. As far back as it remembers, it knows when each leader was last seen.
     """
     recorded, rows = assess(state, at_ns), [row for row in periods if row.covers(at_ns)]
     troubles = sorted(filter(is_trouble, rows), key=_importance, reverse=True)
@@ -84,16 +86,18 @@ def hindsight(state: ClusterState, at_ns: int, periods: Sequence[Row]) -> Hindsi
         findings=tuple(map(_finding, faults)),
         reasons=tuple(member.reason for member in members.values() if member.reason),
     )
-    health = _with_writes(_with_leader(health, outage, at_ns), outage, at_ns)
+    health = _with_writes(_with_leader(health, outage, at_ns, latest), outage, at_ns)
     is_same = not outage and _lost(members.values()) == _lost(recorded.members.values())
-    sentences = [row.text for row in rows if row.type in {*_UNSEEN, *_DISCONNECTED, _RISE}]
+    sentences = [f"{row.text.removesuffix('.')}." for row in rows if row.type in {*_UNSEEN, *_DISCONNECTED, _RISE}]
     sentences.append(_consequence(health, health.tolerance if is_same else None))
     if not troubles:
         health = _without_trouble(health, state, is_unseen=is_unseen)
-        if health.level is Health.HEALTHY and (texts := _why_not_calm(rows, periods, at_ns)):
-            headline, *sentences = *texts, *sentences
+        is_high, lingering = any(row.type == _RISE for row in rows), _lingering(periods, at_ns)
+        if health.level is Health.HEALTHY and (is_high or lingering):
+            headline = "Latency was high" if is_high else "The cluster had just recovered"
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
-        return Hindsight(replace(health, detail=" ".join(sentences)))
+        earlier = (f"{text} until a few seconds earlier." for text in _named(lingering))
+        return Hindsight(replace(health, detail=" ".join([*earlier, *sentences])))
     main, (headline, *others) = troubles[0], list(_named(faults)) or [health.writes_text.removesuffix(".")]
     level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
     detail = " ".join([*(f"{other}." for other in others), *sentences])
@@ -174,11 +178,13 @@ def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
     )
 
 
-def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int) -> ClusterHealth:
+def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: ClusterState) -> ClusterHealth:
     """A leader was still believed for a while after it had gone."""
     outage = None if row is None else row.outage
     is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
-    if health.leader and not is_leaderless and health.leader not in _lost(health.members.values()):
+    lane = next((lead for lead in leadership_intervals(latest) if lead.since_ns <= at_ns < lead.until_ns), None)
+    has_led = not is_leaderless if lane is None else lane.leader == health.leader
+    if health.leader and has_led and health.leader not in _lost(health.members.values()):
         return health
     is_proved = is_leaderless and row is not None and row.kind is RowKind.OUTAGES and row.covers(at_ns)
     deposed = {
@@ -219,14 +225,10 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
     return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=False)
 
 
-def _why_not_calm(rows: Sequence[Row], periods: Sequence[Row], at_ns: int) -> list[str]:
-    """Return a headline and sentences in place of “healthy”, if the graphs can show a spike at this time."""
-    if any(row.type == _RISE for row in rows):
-        return ["Latency was high"]
-    for row in (row for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS):
-        if row.fault and row.fault.cause in RULES and RULES[row.fault.cause].is_slowness:
-            return ["The cluster had just recovered", "The latency can still include the slow requests."]
-    return []
+def _lingering(periods: Sequence[Row], at_ns: int) -> list[Fault]:
+    """Return the faults that are over at this time, but can still show as a spike in the graphs."""
+    ended = (row.fault for row in periods if row.fault and 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
+    return [fault for fault in ended if fault.cause in RULES and RULES[fault.cause].is_slowness]
 
 
 def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:

@@ -35,7 +35,7 @@ def count_corrections(observations: Sequence[Observation]) -> int:
     corrections = 0
     for state in states[:-1]:
         at_ns = state.now_ns
-        health = hindsight(state, at_ns, periods).health
+        health = hindsight(state, at_ns, periods, end).health
         cards = cards_of(state, health, at_ns, TimeStyle.UTC)
         rows = [
             row for row in listed if row.incident and row.at_ns <= at_ns <= (at_ns if row.is_lasting else row.until_ns)
