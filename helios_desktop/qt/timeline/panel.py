@@ -149,8 +149,11 @@ class TimelinePanel(QWidget):
         self._open(self._origin[0])
 
     def refresh(self) -> None:
-        """Start to load new rows in the background. Call it regularly; it does nothing while the panel is hidden."""
-        if not self.isVisible():
+        """Start to load new rows in the background. Call it regularly.
+
+        While the panel is hidden, this only loads for a selected time, whose headline is made from the rows.
+        """
+        if not self.isVisible() and self._view.navigator.selected is None:
             return
         if self._origin != self._wanted_origin():
             self.reload()  # the recording has begun or ended
@@ -373,6 +376,10 @@ class TimelinePanel(QWidget):
                 self.rows.selectionModel().clear()
             self._load(Pager.newest, self.rows.scrollToTop)
 
+    def _refresh_hidden(self) -> None:
+        if not self.isVisible():  # the pacer refreshes what is visible
+            self.refresh()
+
     def _show_new_incidents(self) -> None:
         self._view.open_node(None)
         self.header.clear()
@@ -428,6 +435,7 @@ class TimelinePanel(QWidget):
         rows.copy_requested.connect(self._copier.text)
         rows.opened.connect(self._open_row)
         view.navigator.present_requested.connect(self.follow_present)
+        view.navigator.time_selected.connect(self._refresh_hidden)
         view.navigator.incident_opened.connect(self._select_incident)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self._show_query)

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import age_text, clock_style, length_text, row_time_text
+from helios_desktop.core.model.formatting import age_text, clock_style, date_time_text, length_text, row_time_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
@@ -249,6 +249,7 @@ class Header(QFrame):
             else row_time_text(at_ns, view.present_ns if is_wide else at_ns, clock_style(view.times))
         )
         show_text(self.time, f"as it was at {at}" if at and is_wide else at)
+        show_tip(self.time, date_time_text(at_ns, clock_style(view.times), digits=3, with_zone=True) if at_ns else "")
         self.time.setVisible(bool(at))
         self.pause.show_parts(step, "pause" if step == "Pause" else "")
         self.pause.setToolTip(
