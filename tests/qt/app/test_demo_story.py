@@ -2,9 +2,13 @@
 
 import pytest
 
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.qt.graphs.driver import drawn, samples
+from tests.qt.user import click
+from tests.qt.window.steps import arrived, click_time
 from tests.support.waiting import until
 
 
@@ -23,3 +27,28 @@ async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, p
     for words in ("the leader, was stopped. Back at", "became leader", "Replication was slow"):
         assert any(words in text for text in texts), texts
     assert host.window.view.health.headline == "Healthy"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program: Program, seed: int) -> None:
+    program.demo_options = DemoOptions(seed=seed, has_past=True)
+    window, charts, header = host.window, host.window.panels.charts, host.window.panels.header
+    window.resize(1_280, 800)
+    await host.start_demo()
+    await until(lambda: window.view.periods and not drawn(charts).is_loading and samples(charts))
+    peak_ms, peak_s = max((value, at_s) for at_s, _line, value in samples(charts))
+    spike = sorted({at_s for at_s, _line, value in samples(charts) if value > peak_ms / 2})
+    click_time(window, peak_s)
+    await arrived(window)
+    # A percentile lags, so its peak can be reported just after the fault.
+    assert "Replication was slow" in f"{header.headline.text} {header.headline.sentence}"
+    click_time(window, spike[len(spike) // 2])
+    await arrived(window)
+    assert header.headline.text.startswith("Replication was slow")
+    for at_s in spike:
+        charts.pin_at(round(at_s * NS))
+        await arrived(window)
+        assert "healthy" not in header.headline.text.lower(), at_s - spike[0]
+    click(header.pause)
+    assert header.headline.text == "Healthy"

@@ -3,8 +3,10 @@
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import choose, click, click_row
+from tests.qt.graphs.driver import drawn, place
+from tests.qt.user import choose, click, click_row, point
 from tests.support.waiting import until
 
 
@@ -13,6 +15,18 @@ async def loaded(window: MainWindow) -> None:
     await until(lambda: not window.panels.timeline.is_loading)
     window.pacer.refresh()
     await until(lambda: not window.panels.timeline.is_loading)
+
+
+async def arrived(window: MainWindow) -> None:
+    """Wait until a time is selected, and all about it is read."""
+    await until(lambda: window.view.navigator.selected is not None and window.view.missing != LOADING)
+
+
+def click_time(window: MainWindow, at_s: float) -> None:
+    """Click a time in the first graph, and move the pointer away."""
+    charts = drawn(window.panels.charts)
+    click(charts, place(charts, at_s, round(charts.drawn[0].area.center().y())))
+    point(window.panels.header.cluster)
 
 
 async def click_event(window: MainWindow, number: int) -> None:

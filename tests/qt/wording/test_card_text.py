@@ -154,3 +154,10 @@ def test_each_member_has_its_own_state_and_finding() -> None:
         ("Unreachable", "", ("frozen for 8\xa0s",), False, False),
         ("Unknown", "", ("Not monitored",), False, True),
     ]
+
+
+def test_leader_is_never_shown_behind_its_follower(live: FakeCluster) -> None:
+    for node, sign in ("node2", "≥ "), ("node1", ""):
+        live.wait(1)
+        live.status(node, commit=104_300)
+        assert " ".join(values_of(live)["Commit"].text.split()) == f"{sign}104 300"

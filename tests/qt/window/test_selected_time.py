@@ -1,0 +1,192 @@
+"""One click shows the cluster at a time, in every part of the window, and nothing else poses as that time."""
+
+import threading
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.qt import navigator
+from helios_desktop.qt.navigator import LOADING, NOT_RECORDED
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.graphs.driver import drawn, latency_report, legend
+from tests.qt.user import click, click_row, press
+from tests.qt.window.steps import arrived, click_time, loaded
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.recordings import NODES, begin, elect, go_on, written
+from tests.support.waiting import until
+
+
+async def watch(window: MainWindow, fake: FakeCluster) -> None:
+    """Show a minute from 22:13:20, in which every value tells its second."""
+    for node in NODES:
+        fake.phase(node, Phase.LIVE)
+    for second in range(1, 61):
+        fake.wait(1)
+        for node in NODES:
+            fake.status(node, commit=700 + second)
+        latency_report(fake, 3 + second / 10)
+        fake.frame("node1", "custom_metrics", {"sessions": {"type": "gauge", "value": second}})
+    await fake.monitor.flush_recording()
+    window.view.set_appearance(DARK, TimeStyle.UTC)
+    window.resize(1_280, 800)
+    show(window.view, fake.monitor)
+    await loaded(window)
+
+
+@pytest.fixture
+async def minute(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
+    fake = await begin(tmp_path / "minute.journal")
+    await watch(window, fake)
+    await written(fake)
+    yield fake
+    await fake.monitor.close_recording()
+
+
+def seen(window: MainWindow) -> tuple[str, str, str]:
+    """Return the headline, and the state and the commit index on the card of node1."""
+    card = window.panels.nodes.cards["node1"].card
+    commit = next((value.text for value in card.values if value.label == "Commit" and value.text.isdigit()), "")
+    return window.panels.header.headline.text, card.state, commit
+
+
+async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
+    elect(fake)
+    go_on(fake, 20, leader="node2", term=5, nodes=NODES[1:])
+    await loaded(window)
+
+
+@pytest.mark.usefixtures("minute")
+async def test_every_part_shows_the_selected_time_and_no_old_value_while_it_loads(window: MainWindow) -> None:
+    panels, height = window.panels, window.panels.nodes.height()
+    click_time(window, START_S + 20)
+    assert seen(window) == (LOADING, LOADING, "")
+    assert legend(panels.charts)[0][1] == "at 22:13:40"
+    assert panels.nodes.height() == height
+    await arrived(window)
+    assert seen(window) == ("The cluster was healthy", "Leader", "720")
+    assert "5 ms" in [row[1] for row in legend(panels.charts)]
+    (metric,) = (item for row, item in panels.graph_list.rows.items() if "sessions" in row.key)
+    assert "20" in map(metric.text, range(metric.columnCount()))
+    click(panels.nodes.cards["node1"])
+    assert "720" in panels.node.text.plain_text
+    click_time(window, START_S + 40)
+    assert (seen(window), panels.node.text.plain_text.strip()) == ((LOADING, LOADING, ""), LOADING)
+    await arrived(window)
+    assert "740" in panels.node.text.plain_text
+    press(window, "Esc")
+    assert (seen(window), panels.side.isVisible()) == (("Healthy", "Leader", "760"), False)
+
+
+@pytest.mark.usefixtures("minute")
+async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thread(
+    window: MainWindow, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads: list[threading.Thread] = []
+    may_end = threading.Event()
+
+    def held(*arguments: Any) -> ClusterState:
+        threads.append(threading.current_thread())
+        assert threads[-1] is not threading.main_thread()
+        may_end.wait(60)
+        return state_at(*arguments)
+
+    monkeypatch.setattr(navigator, "state_at", held)
+    shown: list[int] = []
+    window.view.navigator.arrived.connect(lambda: shown.append(window.view.state.now_ns // NS - START_S))
+    click_time(window, START_S + 10)
+    await until(lambda: threads)
+    for second in (20, 40, 30):
+        click_time(window, START_S + second)
+    may_end.set()
+    await arrived(window)
+    assert (shown, len(threads)) == ([30], 2)
+
+    may_end.clear()
+    click_time(window, START_S + 10)
+    await until(lambda: len(threads) == 3)
+    click(window.panels.header.pause)
+    may_end.set()
+    await window.view.navigator._tasks.wait()
+    assert (shown, window.view.is_present) == ([30], True)
+
+
+async def test_without_a_journal_pause_works_and_other_times_have_only_graphs(
+    window: MainWindow, fake: FakeCluster
+) -> None:
+    await watch(window, fake)
+    click(window.panels.header.pause)
+    go_on(fake, 10)
+    await loaded(window)
+    window.panels.charts.pin_at(window.view.now_ns)
+    assert window.view.missing == ""
+    assert seen(window) == ("The cluster was healthy", "Leader", "760")
+    click_time(window, START_S + 20)
+    assert seen(window) == (NOT_RECORDED, NOT_RECORDED, "")
+    assert "5 ms" in [row[1] for row in legend(window.panels.charts)]
+
+
+@pytest.mark.usefixtures("minute")
+async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> None:
+    charts = window.panels.charts
+    assert legend(charts)[0][1] == "now"
+    charts.setFocus()
+    press(window, "+, Shift+Left")
+    assert legend(charts)[0][1].startswith("at 22:1")
+    assert seen(window) == ("Healthy", "Leader", "760")
+    press(window, "Esc")
+    assert legend(charts)[0][1] == "now"
+
+
+async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
+    window: MainWindow, minute: FakeCluster
+) -> None:
+    header, timeline = window.panels.header, window.panels.timeline
+    click_time(window, START_S + 20)
+    await arrived(window)
+    visible_ns = drawn(window.panels.charts).visible_ns()
+    assert header.live.text() == "Now: Healthy"
+    await lose_leader(window, minute)
+    assert (header.live.text(), header.live.property("health")) == ("Now: node1 does not respond", "degraded")
+    assert (seen(window)[0], drawn(window.panels.charts).visible_ns()) == ("The cluster was healthy", visible_ns)
+    click(timeline.rows.newer)
+    await loaded(window)
+    number = next(number for number, line in enumerate(timeline.model.lines) if line.row.fault)
+    click_row(timeline.rows, timeline.model.index(number))
+    assert (window.view.is_present, window.panels.why.isVisible()) == (True, True)
+
+
+async def test_pause_names_a_fault_that_began_while_the_timeline_was_hidden(
+    window: MainWindow, minute: FakeCluster
+) -> None:
+    window.resize(640, 600)
+    window.view.open_node("node2")
+    await until(lambda: not window.panels.timeline.isVisible())
+    await lose_leader(window, minute)
+    press(window, "Ctrl+P")
+    await loaded(window)
+    assert "node1" in window.panels.header.headline.text
+
+
+async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: FakeCluster) -> None:
+    for _second in range(30):
+        go_on(minute, 1)
+        minute.frame("node2", "error", {"error": "disk full"})
+    await loaded(window)
+    rows, model = window.panels.timeline.rows, window.panels.timeline.model
+    click_row(rows, model.index(next(at for at, line in enumerate(model.lines) if "30 times" in line.row.text)))
+    inside = {line.row.at_ns // NS - START_S: at for at, line in enumerate(model.lines) if line.is_inside}
+    assert list(inside) == list(range(90, 60, -1))
+    click_row(rows, model.index(inside[75]))
+    await arrived(window)
+    event = window.panels.inspector.shown
+    assert event is not None
+    assert event.at_ns == window.view.now_ns == (START_S + 75) * NS
+    await loaded(window)
+    assert [row.at_ns for row in rows.selected_rows()] == [event.at_ns]
