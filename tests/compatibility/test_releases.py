@@ -24,6 +24,7 @@ from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.state_at import position_at
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.reading import read_config
@@ -61,7 +62,6 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
         connection.execute("UPDATE checkpoint SET fold = min(fold, ?)", (FOLD_VERSION - 1,))
     before = path.read_bytes()
     replay, warning = await Opener(release).open(path, 0)
-    await replay.close()
     assert not warning
     assert not any("--reanalyze" in remark for remark in replay.remarks)
     assert plain_facts(replay.recording_path) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
@@ -77,19 +77,19 @@ async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, 
     assert replay.recording_path == path
     seen = set[tuple[str, int]]()
     with opened(path) as reader:
-        for percent in (*range(0, 101, 2), 50):  # plays, and then jumps
-            await replay.seek(replay.first_ns + (replay.last_ns - replay.first_ns) * percent // 100)
-            seen |= {incident.key for incident in replay.state.open_incidents}
-            if replay.log.end > replay.log.first:
-                last = msgspec.structs.replace(replay.log[replay.log.end - 1], completes=None)  # which is not stored
-                assert last == reader.event(replay.log.end - 1)
+        for percent in range(0, 101, 2):
+            at_ns = replay.first_ns + (replay.last_ns - replay.first_ns) * percent // 100
+            then = position_at(reader, reader.seq_at(at_ns), 1).projection
+            seen |= {incident.key for incident in then.state.open_incidents}
+            if then.log.end > then.log.first:
+                last = msgspec.structs.replace(then.log[then.log.end - 1], completes=None)  # which is not stored
+                assert last == reader.event(then.log.end - 1)
         for stored in reader.notable_events("type = 'incident_resolved'"):
             assert (event := stored.event()) is not None
             # The duration of the fault is now rounded to whole seconds.
             assert (
                 len({re.sub(r"for [\d.]+", "", text, count=1) for text in (summary(event), stored.summary or "")}) == 1
             )
-    await replay.close()
     assert set() < seen <= recorded
 
 

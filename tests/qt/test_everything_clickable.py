@@ -96,7 +96,7 @@ class Visit:
             case "node":
                 window.view.open_node("node1")
             case "event":
-                panels.choose(next(number for number, event in events if event.type == "leader_change"))
+                panels.seek(next(number for number, event in events if event.type == "leader_change"))
                 panels.side.open("inspector")
             case "paused":
                 navigator.pause()
@@ -105,7 +105,7 @@ class Visit:
                 navigator.open_incident(next(e.body for _, e in events if isinstance(e.body, Incident)))
             case "file":
                 assert monitor.recording_path is not None
-                navigator.open_file(await open_replay(monitor.recording_path, monitor.config, monitor.now_ns()))
+                navigator.open_file(await open_replay(monitor.recording_path, monitor.config))
             case "clusters":
                 navigator.toggle_all_clusters()
         (QApplication.focusWidget() or window).clearFocus()

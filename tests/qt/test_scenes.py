@@ -201,7 +201,6 @@ async def test_node_range_and_past_incident(window: MainWindow) -> None:
     check_scene("range", dialog)
     user.press(dialog, "Esc")
     click_row(window, "the leader")
-    await until(lambda: window.view.is_replay)
     await check(window, "incident")
 
 
@@ -325,7 +324,6 @@ async def test_tour_of_a_real_recording(
     window.show()
     replay, _warning = await Opener(tmp_path).open(real_recording(tmp_path, name), 0)
     window.view.navigator.open_file(replay)
-    window.view.navigator.select_time(None)
     await tour.after("open")
     page = window.panels.side.splitter.widget(0)
     assert page is not None

@@ -82,16 +82,15 @@ def graph_of(periods: Sequence[Period], scale: TimeScale, now_ns: int) -> GraphR
     return graph
 
 
-async def shown(path: Path, scale: TimeScale, at_ns: int, *, is_replay: bool) -> GraphRow:
-    """Return the graph of a source whose memory has only the last samples before `at_ns`."""
+async def shown(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
+    """Return the graph of a source whose memory has only the last samples."""
     with mock.patch.object(state_at, "SAMPLED_CHECKPOINTS", 1):
-        source = await open_replay(path, ClusterConfig("Test", (), Credentials()), at_ns)
-    await source.close()
+        source = await open_replay(path, ClusterConfig("Test", (), Credentials()))
     with JournalReader(path) as reader:
         recorded = read_periods(reader, scale.since_ns, scale.until_ns + NS)
     now_ns = source.now_ns()
     memory = period_in_memory(source, start_of(source.series, now_ns), now_ns)
-    return graph_of(combined(recorded, memory, is_replay=is_replay), scale, now_ns)
+    return graph_of((recorded or [memory]) if is_replay else combined(recorded, memory), scale, now_ns)
 
 
 @examples(15)
@@ -99,22 +98,21 @@ async def shown(path: Path, scale: TimeScale, at_ns: int, *, is_replay: bool) ->
     runs=st.lists(st.lists(st.integers(0, 900), min_size=1, max_size=60), min_size=1, max_size=3),
     since_s=st.integers(-20, 900),
     length_s=st.integers(1, 1_300),
-    replay_s=st.none() | st.integers(0, 1_200),
+    is_replay=st.booleans(),
     width_px=st.integers(3, 200),
 )
-@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=100, length_s=100, replay_s=1_200, width_px=4)
-@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=0, length_s=500, replay_s=20, width_px=200)
-@example(runs=[[1] * 30, [1] * 9 + [900]], since_s=0, length_s=500, replay_s=None, width_px=10)
+@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=100, length_s=100, is_replay=True, width_px=4)
+@example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=0, length_s=500, is_replay=True, width_px=200)
+@example(runs=[[1] * 30, [1] * 9 + [900]], since_s=0, length_s=500, is_replay=False, width_px=10)
 def test_line_pointer_table_and_report_have_the_samples(
-    runs: list[list[int]], since_s: int, length_s: int, replay_s: int | None, width_px: int
+    runs: list[list[int]], since_s: int, length_s: int, is_replay: bool, width_px: int
 ) -> None:
     scale = TimeScale(START_NS + since_s * NS, START_NS + (since_s + length_s) * NS, width_px)
     curves = Curves((scale.since_ns, scale.until_ns + NS), [COMMIT_RATE])
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "journal")
         rates = [rate for at_s, rate in record(path, runs).items() if since_s <= at_s <= since_s + length_s]
-        at_ns = START_NS + (9_999 if replay_s is None else replay_s) * NS
-        graph = asyncio.run(shown(path, scale, at_ns, is_replay=replay_s is not None))
+        graph = asyncio.run(shown(path, scale, is_replay=is_replay))
         job = Job(lambda _done: None, lambda: False)
         with read_range(path, *curves.span, job) as recorded:
             recorded.fill([curves], job)
@@ -141,7 +139,7 @@ def test_line_pointer_table_and_report_have_the_samples(
 def test_no_line_crosses_the_time_between_two_runs(tmp_path: Path, closed_s: int, is_replay: bool) -> None:
     path, scale = tmp_path / "journal", TimeScale(START_NS, START_NS + 500 * NS, 1_000)
     record(path, [[1] * 9, [2] * 9], every_s=50 + closed_s)
-    graph = asyncio.run(shown(path, scale, scale.until_ns, is_replay=is_replay))
+    graph = asyncio.run(shown(path, scale, is_replay=is_replay))
     _x, y, joins = graph.lines[0].points
     assert (joins[:-1] == (np.diff(y) == 0)).all()
     graph.read(graph.sample_time(START_NS + (55 + closed_s // 2) * NS))

@@ -83,9 +83,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     assert replay.config.environment == "PROD"
     assert [address.host for address in replay.config.addresses] == ["a.example", "b.example"]
     assert replay.config.credentials == Credentials()
-    await replay.seek(BEGIN_NS + SECONDS * NS)
     assert replay.state.observers["node1"].traffic.messages == SECONDS
-    await replay.close()
     assert content_of(recording) == before
 
 
@@ -105,7 +103,6 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recor
     assert "is damaged. You see a temporary copy" in sentence
     with JournalReader(replay.recording_path) as reader:
         assert reader.extent().observations == 2 * SECONDS + 1
-    await replay.close()
 
 
 @pytest.mark.slow
@@ -115,12 +112,10 @@ async def test_a_recording_of_a_later_version_is_reprocessed_only_on_request(tmp
     replay, sentence = await opener.open(path, BEGIN_NS)
     assert sentence.startswith("Recorded by a later version: update Helios Desktop")
     assert replay.recording_path == path
-    await replay.close()
     replay, _sentence = await opener.open(path, BEGIN_NS, reanalyzes=True)
     with JournalReader(replay.recording_path) as reader:
         assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
         assert reader.extent().events == picture.log.end - picture.log.start
-    await replay.close()
 
 
 async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener: Opener) -> None:

@@ -9,7 +9,7 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.state_at import position_at, state_at
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import go_on, written
 
@@ -55,20 +55,14 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     await fake.monitor.close_recording()
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
-        after = position_at(reader, reader.seq_at(gap.until_ns + NS)).projection
-    replay = await open_replay(recorded.path, fake.monitor.config, gap.since_ns - NS)
-    await replay.seek(gap.until_ns + NS)
-    assert replay.log.end == after.log.end
-    assert replay.state == after.state
-
-    await replay.seek(gap.since_ns - NS)
-    for at_ns in range(gap.since_ns, replay.last_ns + NS, NS):
-        await replay.seek(at_ns)
+        (run,), before, after = reader.runs(), reader.seq_at(gap.since_ns - NS), reader.seq_at(gap.until_ns + NS)
+        known = state_at(reader, run, before), before
+        assert state_at(reader, run, after, known) == position_at(reader, after).projection.state
+    replay = await open_replay(recorded.path, fake.monitor.config)
     assert replay.log.end == fake.monitor.log.end
     assert {name: observer.traffic.messages for name, observer in replay.state.observers.items()} == {
         name: observer.traffic.messages for name, observer in fake.monitor.state.observers.items()
     }
-    await replay.close()
 
 
 async def test_no_checkpoint_is_written_while_observations_are_lost(recorded: JournalWithGaps) -> None:

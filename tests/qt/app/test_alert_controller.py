@@ -18,6 +18,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.qt.user import choose_action
+from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, FakeCluster, open_cluster
 from tests.support.recordings import journal, written
 from tests.support.waiting import until
@@ -115,11 +116,11 @@ async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> N
     path = await written(fake)
     window, host = driver.host.window, driver.host
     host.window.view.navigator.show(driver.open(fake))
-    replay = await open_replay(path, fake.monitor.config, fake.now_ns - 25 * NS)
-    window.view.navigator.open_file(replay)
-    led = replay.state.health.leader
-    await replay.seek(fake.now_ns - 18 * NS)
-    assert (led, replay.state.health.leader) == ("node1", "node2")
+    window.view.navigator.open_file(await open_replay(path, fake.monitor.config))
+    for before_s, leader in (25, "node1"), (10, "node2"):
+        window.view.navigator.select_time(fake.now_ns - before_s * NS)
+        await arrived(window)
+        assert window.view.state.health.leader == leader
     assert driver.telling.alerting.all == ()
     await fake.monitor.close_recording()
 

@@ -12,6 +12,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.user import choose_action, click, press
+from tests.qt.window.steps import arrived
 from tests.support.fakes import FakeCluster, open_cluster
 from tests.support.fold_driver import STOPPED
 from tests.support.recordings import go_on, written
@@ -44,9 +45,7 @@ async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
         case "past":
             window.panels.charts.setFocus()
             press(window, "Left, Left, Left, Left")
-            await until(lambda: window.panels.header.time.x() > 0)
-            click(window.panels.header.time)
-            await until(lambda: window.windowTitle().startswith("REPLAY"))
+            await arrived(window)
         case "past incident":
             (incident,) = fake.monitor.state.open_incidents
             fake.phase("node1", Phase.SYNCING)
@@ -54,7 +53,7 @@ async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
             go_on(fake, 70, leader="node2", term=5)
             await written(fake)
             window.view.navigator.open_incident(incident)
-            await until(lambda: window.panels.title.isVisible() and window.view.is_replay)
+            await arrived(window)
         case page:
             choose_action(window.commands[page])
 
@@ -114,9 +113,9 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     write_example(path := tmp_path / "example.helios")
     await host.open_recording(path)
     window.view.navigator.open_worst_incident()
-    await until(window.panels.title.isVisible)
+    await until(window.panels.why.isVisible)
     press(window, "Esc, Esc, Esc")
-    assert (seen(window)[1], window.panels.title.isVisible()) == ("Close recording", False)
+    assert (seen(window)[1], window.panels.why.isVisible()) == ("Close recording", False)
     assert window.commands["view.close"].text() == "C&lose the recording"
     press(window, "Ctrl+W")
     assert (seen(window), len(host.opened)) == (LIVE, 2)

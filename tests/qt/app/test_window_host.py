@@ -27,6 +27,7 @@ from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.user import choose_action, click, press
+from tests.qt.window.steps import arrived
 from tests.support.etcd.real_logs import REAL
 from tests.support.waiting import until
 
@@ -127,7 +128,7 @@ async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp
     window.show()
     await host.open_recording(tmp_path / "slow.helios")
     window.view.navigator.open_worst_incident()
-    await until(lambda: window.view.is_past_incident)
+    await arrived(window)
     assert window.view.incident == incident
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
     press(window, "Esc")
@@ -160,7 +161,9 @@ async def test_cancelled_opening_is_no_error(
 async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost, settings: QSettings) -> None:
     window = host.window
     await host.open_recording(REAL / "stops.tar.xz")
-    await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
+    await arrived(window)
+    assert "stopped" in window.panels.header.headline.text
+    await until(lambda: len(window.panels.charts.lane_rows) == 4)
     assert window.view.description is not None
     assert window.view.description.title == "cp1, cp2 and cp3 were stopped"
     assert all(line.citation for line in window.view.description.evidence)
@@ -177,16 +180,16 @@ async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost
 async def test_calm_time_of_logs_points_to_their_warnings(host: WindowHost) -> None:
     window = host.window
     await host.open_recording(REAL / "stops.tar.xz")
-    await until(lambda: window.view.is_past_incident)
-    window.view.navigator.leave_incident()
+    await arrived(window)
+    press(window, "Esc")
     assert window.view.replay is not None
-    window.view.navigator.seek(window.view.replay.first_ns + 10 * NS)
-    await until(lambda: window.panels.header.headline.text == "No incident at this time, but the logs have warnings")
+    window.view.navigator.select_time(window.view.replay.first_ns + 10 * NS)
+    await until(lambda: window.panels.header.headline.text == "No fault at this time, but the logs have warnings")
 
 
 async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
-    await until(lambda: host.window.view.is_whole_recording)
+    await until(lambda: host.window.view.replay is not None and host.window.panels.charts.range.is_whole)
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])

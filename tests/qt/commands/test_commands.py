@@ -29,7 +29,7 @@ from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, shown_ke
 from tests.qt import user
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
-REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
+REPLAY = ActionContext(is_watching=True, has_history=True)
 
 
 class CommandsDriver:
@@ -71,7 +71,7 @@ class CommandsDriver:
 
     def title(self, situation: ActionContext) -> str:
         """Return another title in a replay."""
-        return "&Play" if situation.is_replay else ""
+        return "&Play" if situation == REPLAY else ""
 
     def switch(self) -> None:
         """Turn it on, or off."""
@@ -99,7 +99,7 @@ def test_unavailable_action_is_disabled_with_a_reason(driver: CommandsDriver) ->
     driver.commands.set_context(REPLAY)
     assert (again.isEnabled(), again.toolTip()) == (
         False,
-        "Not available in a replay: it is not connected to a cluster.",
+        "Not available in a recording: it is not connected to a cluster.",
     )
     assert driver.commands["one.next"].isEnabled()
     driver.commands.set_context(LIVE)

@@ -99,13 +99,15 @@ def test_incident_comes_before_an_open_node_and_each_asks_for_its_room(panel: Gr
     for node in ("node2", "node3"):
         graph(panel).isolated = "node2"
         incident = incident_of("stopped", [node], at(8))
-        panel.show_incident(IncidentFocus(incident, (at(5), at(15)), ["latency"], [at(1), at(8), at(18)]))
+        panel.show_incident(IncidentFocus(incident, (at(8), at(20)), ["latency"], [at(1), at(8), at(18)]))
+        panel.zoom_to(at(5), at(15))
         assert (rows(), seconds(panel), graph(panel).isolated) == ("node1 node2 node3 latency", [5, 15], None)
     assert [marker.at_ns for marker in panel.drawn[0].style.markers] == [at(8)]
     assert list(panel.data.focus_s or ()) == [START_S + 8, START_S + 20]
     panel.shown.toggle("term")
     assert rows() == "node1 node2 node3 latency term"
     panel.show_incident(None)
+    panel.range.reset()
     assert (rows(), seconds(panel)) == ("node2 latency lag", [-40, 20])
     panel.view.open_node(None)
     assert [row.definition.key for row in panel.graphs] == ["lag"]
@@ -116,7 +118,7 @@ def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeClust
     show(panel.view, live.monitor)
     assert legend(panel)[0][1] == "now"
     panel.view.navigator.pause()
-    assert legend(panel)[0][1] == "last"
+    assert legend(panel)[0][1] == "at 22:13:25"
     for second, title in (2, "at 22:13:22"), (2 - 86_400, "13 Nov at 22:13:22"):
         panel.point(at(second))
         assert legend(panel)[0][1].split() == title.split()
@@ -124,7 +126,7 @@ def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeClust
 
 async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, recorded: FakeCluster) -> None:
     navigator = panel.view.navigator
-    show(panel.view, await open_replay(await written(recorded), recorded.monitor.config, at(10)))
+    show(panel.view, await open_replay(await written(recorded), recorded.monitor.config))
     navigator.select_time(at(-5))
     assert (seconds(panel)[0], panel.range.is_whole) == (0, True)
     panel.range.select(START_S, START_S + 20)
@@ -133,7 +135,8 @@ async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, rec
         assert seconds(panel) == expected
     navigator.select_time(None)
     assert seconds(panel) == [10, 30]
-    panel.show_incident(IncidentFocus(incident_of("stopped", ["node1"], at(8)), (at(-30), at(25)), ["term"]))
+    navigator.select_time(at(8))
+    panel.zoom_to(at(-30), at(25))
     assert seconds(panel) == [0, 25], "nothing was recorded earlier"
     panel.close_files()
     await navigator.shut_down()

@@ -67,7 +67,7 @@ def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -
     panel.refresh()
     titles, _leader, slow, _other = legend(panel)
     assert (titles[1], slow[1]) == ("at 22:13:55", "400 ms")
-    user.press(panel, "Esc")
+    panel.view.navigator.go_back()  # the window does this on Esc
     assert legend(panel)[2][1] == "4 ms"
 
 

@@ -78,7 +78,7 @@ def test_wheel_steps_between_two_frames_add_up(panel: GraphsPanel) -> None:
 def test_time_at_the_pointer_replaces_the_pinned_time_that_it_would_cut(panel: GraphsPanel) -> None:
     panel.view.navigator.select_time((START_S + 20) * NS)
     drawn(panel).point((START_S + 22) * NS)
-    assert [text for _place, text, *_ in panel.flags] == ["now", "22:13:42"]
+    assert [text for _place, text, *_ in panel.flags] == ["22:13:42"]
 
 
 def test_long_labels_of_the_axis_have_room(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -131,7 +131,7 @@ def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) 
         assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(second, abs=0.001)
 
 
-def test_escape_undoes_one_thing_at_a_time_and_is_then_left_to_the_window(panel: GraphsPanel) -> None:
+def test_escape_shrinks_an_enlarged_graph_and_is_then_left_to_the_window(panel: GraphsPanel) -> None:
     panel.range.select(START_S, START_S + 30)
     panel.view.navigator.select_time((START_S + 20) * NS)
     panel.labels.rpc_menu.setFocus()
@@ -143,10 +143,12 @@ def test_escape_undoes_one_thing_at_a_time_and_is_then_left_to_the_window(panel:
         QApplication.sendEvent(panel, event)
         return event.isAccepted()
 
-    for count in (1, 2, 3):
-        assert is_escape_used()
-        undone = [value is None for value in (panel.shown.enlarged, panel.pinned_ns, panel.range.selected)]
-        assert undone == [True] * count + [False] * (3 - count)
+    assert is_escape_used()
+    assert [value is None for value in (panel.shown.enlarged, panel.pinned_ns, panel.range.selected)] == [
+        True,
+        False,
+        False,
+    ]
     assert not is_escape_used()
 
 

@@ -378,11 +378,10 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await until(lambda: bool(loader.periods) and not loader.is_loading)
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded)
-    replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
+    replay = await open_replay(path, recorded.monitor.config)
     show(view, replay)
     await until(lambda: loader.request(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     loader.close()
-    await replay.close()
 
 
 async def test_live_graphs_have_all_samples_of_yesterday(
@@ -471,6 +470,7 @@ async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     other = next(node for node in view.state.members if node != incident.node)
     about_other = msgspec.structs.replace(incident, faults=(msgspec.structs.replace(incident.main, node=other),))
     panel.show_incident(IncidentFocus(about_other, drawn(panel).visible_ns(), ("wal_fsync", "commit_rate")))
+    panel.zoom_to(*panel.visible_ns())
     assert drawn(panel).graphs[0].reading.line == other
     panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), ("commit_rate",)))
     assert panel.shown.keys == ["commit_rate"]
@@ -483,7 +483,8 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     show(view, fake.monitor)
     incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
-    panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), keys, (incident.since_ns,)))
+    panel.show_incident(IncidentFocus(incident, (incident.since_ns, fake.now_ns), keys, (incident.since_ns,)))
+    panel.zoom_to(*panel.visible_ns())
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
     disk, commits = drawn(panel).graphs
     assert disk.definition.value_text(600).startswith("≈"), "also a live value"
@@ -496,7 +497,7 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert {"log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
     assert [lane and lane.node for lane in drawn(panel).lane_rows] == sorted(view.state.members)
     assert not panel.grab().isNull()
-    panel.show_incident(IncidentFocus(incident, None, keys))
+    panel.range.reset()
     drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
     panel.shown.toggle("lag")
@@ -605,7 +606,9 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
     for key in ("lag", "latency"):
         drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
-    focus = IncidentFocus(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), None, ("latency",))
+    focus = IncidentFocus(
+        incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), panel.visible_ns(), ("latency",)
+    )
     for expected in (None, "node2"):  # the second call only updates the incident
         graph(panel).isolated = "node2"
         panel.show_incident(focus)

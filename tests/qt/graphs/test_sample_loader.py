@@ -5,7 +5,7 @@ from pathlib import Path
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks, view_of
-from tests.support.waiting import until
+from tests.support.recordings import begin, written
 
 
 class Reader:
@@ -52,18 +52,6 @@ async def test_missing_range_is_read_with_half_its_length_on_either_side(recorde
         assert reader.loading_at_change == [False] * is_read, name
 
 
-async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(recorded: FakeCluster) -> None:
-    reader = Reader(recorded)
-    reader.view.navigator.seek((START_S + 100) * NS)
-    await until(lambda: reader.view.is_replay)
-    for later_s, is_read in (0, True), (0.5, False), (1, True):
-        await reader.loaded()
-        recorded.now_s += later_s
-        assert reader.starts_reading(100, 200) is is_read
-    await reader.loaded()
-    await reader.view.navigator.shut_down()
-
-
 async def test_nothing_of_a_journal_stays_or_arrives_after_it_was_left(recorded: FakeCluster, tmp_path: Path) -> None:
     reader = Reader(recorded)
     loader = reader.loader
@@ -76,3 +64,16 @@ async def test_nothing_of_a_journal_stays_or_arrives_after_it_was_left(recorded:
     assert (await reader.loaded(), loader.first_ns, loader.is_loading) == ([], None, False)
     loader.first_ns = START_S * NS  # as if the file was deleted later
     assert (reader.starts_reading(10, 18), await reader.loaded()) == (True, [])
+
+
+async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(recorded: FakeCluster) -> None:
+    path = await written(recorded)
+    await recorded.monitor.close_recording()
+    without_samples = await begin(path, recorded.now_s)
+    reader = Reader(without_samples)
+    for later_s, is_read in (0, True), (0.5, False), (1, True):
+        await reader.loaded()
+        without_samples.now_s += later_s
+        assert reader.starts_reading(100, 200) is is_read
+    await reader.loaded()
+    await without_samples.monitor.close_recording()

@@ -93,7 +93,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     selected = QSignalSpy(panel.range_selected)
     drag(panel, START_S + 10, START_S + 30)
     assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
-    assert not view.is_paused
+    assert view.is_present
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     user.point(panel.labels.tables[0])
@@ -121,7 +121,7 @@ def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContex
     assert drawn(panel).visible_ns()[1] < first[1]
     QTest.keyClick(panel, Qt.Key.Key_Plus)
     assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < first[1] - first[0]
-    QTest.keyClick(panel, Qt.Key.Key_Escape)
+    QTest.keyClick(panel, Qt.Key.Key_0)
     assert panel.range.selected is None
 
 
@@ -301,7 +301,8 @@ def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) ->
     changes = QSignalSpy(shown.changed)
 
     def seen(first_s: int = 5_900) -> tuple[float, float, bool, bool]:
-        return *shown.visible(6_000 * NS, first_s, 120), shown.is_whole, shown.has_chosen_length
+        end_s = round(shown.recorded[1]) if shown.recorded else 6_000
+        return *shown.visible(end_s * NS, first_s, 120), shown.is_whole, bool(shown.chosen_length_s)
 
     assert [seen(first_s)[0] for first_s in (7_000, 5_900, 0)] == [5_940, 5_880, 5_400]
     shown.follow(300)
@@ -310,8 +311,7 @@ def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) ->
     assert seen() == (1_000, 1_200, True, False)
     shown.select(10, 10)
     assert seen() == (9.5, 10.5, False, False)
-    shown.recorded = 1_000, 3_000
-    shown.begin(is_file=True)
+    shown.begin((1_000, 3_000))
     assert seen() == (1_000, 3_000, True, False)
     shown.follow(300)
     assert seen() == (2_700, 3_000, False, True)

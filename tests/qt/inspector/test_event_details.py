@@ -108,7 +108,6 @@ async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) ->
     (lost,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
     replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)
-    await replay.seek_event(lost)
     view = ViewContext(DARK, TimeStyle.UTC)
     show(view, replay)
     tasks = strict_tasks()
@@ -119,7 +118,6 @@ async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) ->
     await tasks.close()
     page.close()
     page.deleteLater()
-    await replay.close()
 
 
 async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None:

@@ -108,9 +108,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     await until(lambda: [note.text for note in notes.model.rows] == ["lost for good"])
     assert len(notes_in(journal_of(fake))) == 1
     QTest.keyClick(notes.table, Qt.Key.Key_Return)
-    await until(lambda: window.view.replay is not None)
-    assert window.view.replay is not None
-    assert window.view.replay.now_ns() == notes.model.rows[0].at_ns
+    assert window.view.navigator.selected_ns == notes.model.rows[0].at_ns
     click(notes.remove)
     await until(lambda: notes.model.rows == [])
     assert notes_in(journal_of(fake)) == []

@@ -154,6 +154,7 @@ def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
     assert counts == sorted(counts, reverse=True)
     assert (counts[0], counts[-1]) == (2 + 2 * 6, 2)
     show(view, live.monitor)
+    nodes.refresh()
     assert [card.card.node for card in nodes.findChildren(NodeCard) if card.isVisible()] == ["node1", "node2", "node3"]
     (symbol,) = nodes.cards["node1"].findChildren(Symbol)
     star = symbol.pixmap().toImage()

@@ -5,7 +5,6 @@ import json
 import os
 import random
 import sys
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -37,7 +36,7 @@ from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.core.timeline.streams import played
 from tests.qt import user
 from tests.support.fakes import show, strict_tasks
-from tests.support.journals import NS, START_NS, scenario, write_journal
+from tests.support.journals import NS, scenario, write_journal
 from tests.support.systems import posix_files
 from tests.support.waiting import until
 
@@ -77,13 +76,11 @@ async def save(dialog: ExportDialog, path: Path) -> None:
 
 
 @pytest_asyncio.fixture
-async def replay(qapp: object, tmp_path: Path) -> AsyncIterator[Replay]:
-    """A minute with an election, from its first second."""
+async def replay(qapp: object, tmp_path: Path) -> Replay:
+    """A minute with an election."""
     path = tmp_path / "a.helios"
     write_journal(path, scenario(60, elections=(30,)))
-    made = await open_replay(path, ClusterConfig("Test", (), Credentials()), START_NS + NS)
-    yield made
-    await made.close()
+    return await open_replay(path, ClusterConfig("Test", (), Credentials()))
 
 
 def preview_of(dialog: ExportDialog) -> str:
@@ -390,9 +387,8 @@ async def test_dialog_and_command_write_the_same_rows(
     recording, window, command = tmp_path / "a.helios", tmp_path / "window.csv", tmp_path / "command.csv"
     observations, _words = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
     write_journal(recording, observations)
-    replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()), observations[0].received_ns)
+    replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()))
     await save(dialog_of(qtbot, replay, query), window)
-    await replay.close()
     options = ("export", str(recording), "--utc", "--out", str(command), *arguments)
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "helios_desktop", *options)
     assert await process.wait() == 0

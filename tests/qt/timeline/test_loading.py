@@ -38,9 +38,9 @@ class PanelDriver:
 
     def __init__(self, fake: FakeCluster) -> None:
         self.fake, self.view, self.tasks = fake, view_of(fake), strict_tasks()
-        self.chosen_ns: tuple[int, int] | None = None
+        self.length_s: int | None = None
         self.events: dict[int, int] = {}
-        self.panel = TimelinePanel(self.view, self.tasks, lambda: self.chosen_ns)
+        self.panel = TimelinePanel(self.view, self.tasks, lambda: self.length_s)
         self.header, self.rows = self.panel.header, self.panel.rows
         self.view.source_changed.connect(self.panel.show_source)
         self.panel.resize(700, 250)
@@ -136,7 +136,7 @@ async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDr
         await driver.errors(numbers)
         assert (await driver.listed(), driver.rows.newer.text()) == (down(STEP - 1, 0), text)
     user.click(driver.rows.newer)
-    assert (await driver.listed(), driver.view.is_paused) == (down(2 * STEP, STEP + 1), False)
+    assert await driver.listed() == down(2 * STEP, STEP + 1)
 
 
 async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: PanelDriver) -> None:
@@ -176,7 +176,7 @@ async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(dr
 
 
 async def test_typed_range_comes_before_the_selected_one_and_that_before_the_followed_one(driver: PanelDriver) -> None:
-    driver.chosen_ns = time_of(3), time_of(4)
+    driver.length_s = 2
     await driver.errors(range(6))
     assert await driver.listed() == [5, 4, 3]
     driver.panel.show_range((time_of(1), time_of(3)))
@@ -221,17 +221,17 @@ async def test_other_cluster_empties_the_list_at_once_and_the_list_says_why(driv
     assert (notice(), panel.is_loading, panel.open_export()) == ("Not connected.", False, None)
 
 
-async def test_file_follows_both_ends_of_the_chosen_range(recorded: FakeCluster, driver: PanelDriver) -> None:
+async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: PanelDriver) -> None:
     driver.fake = recorded
     await driver.errors(range(200, 205))
-    show(driver.view, await open_replay(await written(recorded), recorded.monitor.config, recorded.now_ns))
+    show(driver.view, await open_replay(await written(recorded), recorded.monitor.config))
     assert await driver.listed() == down(204, 200)
     driver.panel.refresh()
     assert not driver.panel.is_loading
-    driver.chosen_ns = time_of(201), time_of(203)
+    driver.length_s = 3
     await driver.refresh()
     driver.panel.select(driver.events[201])
-    assert (await driver.listed(), driver.selected) == ([202, 201], [driver.events[201]])
+    assert (await driver.listed(), driver.selected) == (down(204, 201), [driver.events[201]])
 
 
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
@@ -296,7 +296,7 @@ async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: 
     view.navigator.pause()
     header.show_new_incidents(1)
     user.click(header.unseen_button)
-    assert (view.node, view.is_paused, driver.panel.query) == (None, False, Query())
+    assert (view.node, view.is_present, driver.panel.query) == (None, True, Query())
 
 
 async def test_menu_copies_the_row_and_clears_the_filter(driver: PanelDriver) -> None:

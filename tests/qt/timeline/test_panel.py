@@ -151,13 +151,13 @@ async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> 
     assert "Yesterday" in driver.window.panels.inspector.text.plain_text
 
 
-async def test_rows_of_a_recording_of_two_days_have_a_heading_wherever_it_stands(past: WindowDriver) -> None:
-    monitor, first_ns = past.fake.monitor, past.fake.monitor.now_ns()
+async def test_rows_of_a_recording_of_two_days_have_a_heading(past: WindowDriver) -> None:
+    monitor = past.fake.monitor
     past.fake.now_s += 2 * 3_600
     await past.errors(["the next day"])
     await written(past.fake)
     assert monitor.recording_path is not None
-    past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config, first_ns))
+    past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config))
     await past.settle()
     await past.chip(RowKind.ELECTIONS)
     assert past.texts[0] == "14 Nov"
@@ -217,7 +217,7 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     driver.rows.verticalScrollBar().setValue(20)
     before = driver.texts
     await driver.errors(faults(range(50, 87)))
-    assert (driver.texts, driver.rows.newer.text(), driver.window.view.is_paused) == (before, "37 new", False)
+    assert (driver.texts, driver.rows.newer.text(), driver.window.view.is_present) == (before, "37 new", True)
     user.click(driver.rows.newer)
     await driver.settle()
     assert "fault 86." in driver.rows.indexAt(QPoint()).data()

@@ -5,18 +5,12 @@ from collections.abc import AsyncIterator
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
 from tests.qt.user import click
-from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks, view_of
+from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks
 from tests.support.waiting import until
-
-
-@pytest.fixture
-def view(qapp: QApplication, live: FakeCluster) -> ViewContext:
-    return view_of(live)
 
 
 @pytest.fixture
@@ -107,7 +101,7 @@ async def test_faults_of_this_demo_are_remembered(
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
     other = FakeDemo()
     other.url = "http://127.0.0.1:4343"
-    show(view, live.monitor, other)
+    show(view, FakeCluster().monitor, other)
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 1×", False)
 
 

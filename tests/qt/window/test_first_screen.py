@@ -18,6 +18,7 @@ from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, latency_report, run
+from tests.qt.window.steps import arrived
 from tests.support.fakes import FakeCluster, show
 from tests.support.helios_days import Mood, record_days
 from tests.support.waiting import until
@@ -144,19 +145,18 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     navigator, header, charts = window.view.navigator, window.panels.header, window.panels.charts
     charts.range.follow(30)
     navigator.open_file(replay)
-    navigator.select_time(None)
-    await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
+    await until(lambda: "Latency peaked at" in header.headline.sentence)
     assert (" ".join(header.headline.text.split()), charts.range.is_whole) == (headline, True)
     summary = header.headline
     charts.choose_latency("append_entries", "min")
     settle(window)
     assert header.headline == summary
     user.click(charts, drawn(charts).drawn[0].area.center().toPoint())
-    await until(lambda: replay.now_ns() == navigator.selected_ns)
+    await arrived(window)
     assert 400 <= (window.view.state.nodes["node1"].commit_index or 0) <= 550
     assert ("Latency peaked" in header.headline.sentence, charts.range.is_whole) == (False, True)
     user.press(window, "Esc")
-    await until(lambda: "Latency peaked at" in header.headline.sentence and replay.now_ns() == replay.last_ns)
+    await until(lambda: "Latency peaked at" in header.headline.sentence)
 
 
 @pytest.mark.parametrize(

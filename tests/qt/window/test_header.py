@@ -37,6 +37,7 @@ from tests.tools.gallery.states import EC2
 def header(qtbot: QtBot, view: ViewContext) -> Header:
     """Give a header that is shown."""
     made = Header(view, bool, bool)
+    view.source_changed.connect(made.refresh)  # as the window does
     qtbot.addWidget(made)
     made.resize(1280, made.height())
     made.show()
@@ -140,13 +141,14 @@ def test_time_of_a_pause_is_not_cut_in_a_small_window(
 def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     go_on(live, 30)
+    view.show_periods(())
     view.navigator.pause()
     header.refresh()
     before = header.headline
     live.wait(60)
     header.refresh()
     assert header.headline == before
-    assert (header.time.text()[:10], header.live.text()) == ("Paused at ", "Now: Unknown")
+    assert (header.time.text()[:10], header.live.text()) == ("as it was ", "Now: Unknown")
     view.navigator.go_live()
     header.refresh()
     assert header.headline.text == "Unknown"
@@ -172,18 +174,18 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     fake = await begin(tmp_path / "calm.journal")
     fake.go_live()
     go_on(fake, 40)
-    replay = await open_replay(await written(fake), fake.monitor.config, fake.now_ns - 5 * NS)
+    replay = await open_replay(await written(fake), fake.monitor.config)
     show(view, fake.monitor)
     header.refresh()
     QApplication.processEvents()
     painted = PaintedRegion()
     header.installEventFilter(painted)
+    show(view, None)
     show(view, replay)
     header.refresh()
     QApplication.processEvents()
-    assert header.headline.text == "Healthy"
+    assert header.badge.text() == "RECORDING"
     assert painted.region.contains(QPoint(header.width() // 2, 2))
-    await replay.close()
     await fake.monitor.close_recording()
 
 

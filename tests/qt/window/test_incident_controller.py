@@ -16,6 +16,7 @@ from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.qt.graphs.driver import drawn
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
+from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
@@ -49,7 +50,7 @@ async def heal(made: SimulatedFake, seconds: int = 70) -> None:
 
 async def visit(window: MainWindow, incident: Incident) -> None:
     window.view.navigator.open_incident(incident)
-    await until(lambda: window.view.is_past_incident and window.view.is_replay)
+    await arrived(window)
     window.pacer.refresh()
 
 
@@ -61,22 +62,22 @@ async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
     await written(made.fake)
     show(window.view, made.fake.monitor)
     window.panels.charts.shown.choose(["lag"])
+    await window.panels.charts.tasks.wait()
     await visit(window, incident)
     return made
 
 
 @pytest.mark.slow
-async def test_past_incident_replaces_band_and_cards_until_escape(window: MainWindow, past: SimulatedFake) -> None:
+async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: SimulatedFake) -> None:
     panels, description = window.panels, window.view.description
     assert description is not None
     header, since_ns, until_ns = panels.header, *description.span_ns
-    assert "was partitioned" in panels.title.title.text()
-    assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 36)
+    assert "was partitioned" in header.headline.text
+    assert panels.nodes.isVisible()
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
     # The incident's length is added on both sides, but not before the recording begins.
-    length_ns, replay = until_ns - since_ns, window.view.replay
-    assert replay is not None
-    first_ns = max(replay.first_ns, since_ns - length_ns)
+    length_ns = until_ns - since_ns
+    first_ns = max(START_S * NS, since_ns - length_ns)
     assert panels.charts.scale.span_ns == pytest.approx(until_ns + length_ns - first_ns, rel=0.01)
     assert panels.charts.shown.keys != ["lag"]
     assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
@@ -89,27 +90,23 @@ async def test_past_incident_replaces_band_and_cards_until_escape(window: MainWi
     past.fake.now_s += 2
     window.pacer.refresh()
     assert header.live.text() == f"Now: {past.fake.monitor.state.health.headline}" != "Now: Healthy"
-    assert header.time.text() == "Past incident, 1 minute ago"
+    assert header.time.text().startswith("as it was at")
     assert window.view.description == description
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
     assert window.view.source is past.fake.monitor
-    assert (window.view.incident, window.view.is_paused) == (None, False)
-    assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
+    assert (window.view.incident, window.view.is_present, panels.side.isVisible()) == (None, True, False)
     assert (panels.charts.shown.keys, panels.charts.range.selected) == (["lag"], None)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
-async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window: MainWindow) -> None:
-    fake, replay = window.view.description, window.view.replay
-    assert fake is not None
-    assert replay is not None
+async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window: MainWindow) -> None:
+    incident, at_ns = window.view.incident, window.view.navigator.selected_ns
     click(window.panels.side.close_)
-    window.panels.seek(replay.log.end - 1)
-    assert (window.view.is_past_incident, window.panels.side.isVisible()) == (True, False)
+    assert (window.view.navigator.selected_ns, window.panels.side.isVisible()) == (at_ns, False)
     choose_action(window.commands["verdict.why"])
-    assert (window.view.description, window.panels.side.is_open("why")) == (fake, True)
+    assert (window.view.incident, window.panels.side.is_open("why")) == (incident, True)
 
 
 @pytest.mark.slow
@@ -133,19 +130,20 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     window.view.navigator.pause()
     window.view.navigator.open_incident(incident)
     view, panels = window.view, window.panels
-    assert (view.is_paused, view.is_past_incident, panels.side.is_open("why")) == (False, False, True)
+    assert (view.is_present, panels.side.is_open("why")) == (True, True)
     assert view.health.headline not in f"{panels.side.title.text()} {panels.why.text.plain_text}"
     await heal(made)
     window.pacer.refresh()
-    assert (view.is_paused, view.is_past_incident) == (False, False)
+    assert view.is_present
     assert "was partitioned" in panels.why.text.plain_text
     panels.side.close_page()
     assert (view.description, panels.charts.focus) == (None, None)
 
-    window.view.navigator.open_incident(incident)  # without a recording, the view pauses at its time
-    assert (view.is_paused, view.is_past_incident, panels.header.pause.text()) == (True, True, "Go live")
+    window.view.navigator.open_incident(incident)
+    assert (panels.header.headline.text, panels.header.pause.text()) == ("Nothing was recorded", "Go live")
+    assert "was partitioned" in panels.why.text.plain_text
     click(panels.header.pause)
-    assert (view.is_paused, view.description) == (False, None)
+    assert (view.is_present, view.description) == (True, None)
 
 
 @pytest.mark.slow
@@ -160,8 +158,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     await written(later)
     show(window.view, later.monitor)
     await visit(window, incident)
-    assert window.panels.header.time.text() == "Past incident, 6 hours ago"
-    assert "was partitioned" in window.panels.title.title.text()
+    assert "was partitioned" in window.panels.header.headline.text
     # Its range reaches into the time without a recording, in which no member may be drawn as leader.
     await until(lambda: window.view.now_ns <= made.fake.now_ns < window.panels.charts.scale.until_ns)
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
@@ -178,8 +175,8 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     window.view.navigator.open_file(replay)
     await visit(window, incident)
     header, fake = window.panels.header, window.view.description
-    assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
-    assert header.pause.text() == "Close recording", "the live cluster is another one"
+    assert (header.pause.text(), header.live.isVisible()) == ("Show all", False), "the live cluster is another one"
+    assert "was partitioned" in header.headline.text
     assert fake is not None
     assert "Resolved" not in fake.period
     assert fake.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
@@ -198,14 +195,13 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 
 
 @pytest.mark.slow
-async def test_new_incident_is_listed_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
+async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
     await past.fault(Stop(past.leader))
     await past.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
-    assert [row.is_lasting for row in timeline.page.rows if row.fault] == [True, False]
-    assert window.view.is_past_incident
+    assert (timeline.rows.newer.isVisible(), window.view.is_present) == (True, False)
 
 
 @pytest.mark.slow

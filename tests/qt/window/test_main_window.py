@@ -33,7 +33,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.connect.checks import pass_all
 from tests.qt.graphs.driver import stack
 from tests.qt.user import choose_action, click, fill, opened, press, turn_wheel
-from tests.qt.window.steps import loaded, manage
+from tests.qt.window.steps import arrived, loaded, manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.fold_driver import STOPPED
 from tests.support.waiting import until
@@ -234,7 +234,7 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
     show(watching.view, live.monitor, demo)
     click(watching.panels.faults)
     assert watching.panels.demo.isVisible()
-    show(watching.view, live.monitor)
+    show(watching.view, FakeCluster(name="other").monitor)
     assert not watching.panels.demo.isVisible()
 
 
@@ -243,6 +243,7 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 
 async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: FakeCluster) -> None:
     press(watching, "Ctrl+P")
+    await arrived(watching)
     assert watching.panels.header.pause.text() == "Go live"
     live.now_s += 10
     for node in ("node1", "node2", "node3"):
@@ -250,7 +251,7 @@ async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, 
     watching.pacer.refresh()
     assert watching.panels.nodes.cards["node1"].card.state == "Leader"
     press(watching, "Ctrl+L")
-    assert not watching.view.is_paused
+    assert watching.view.is_present
     assert watching.panels.nodes.cards["node2"].card.state == "Leader"
 
 
@@ -295,9 +296,10 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
 async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: FakeCluster) -> None:
     header = watching.panels.header
     click(header.pause)
+    await arrived(watching)
     stop_all(live)
     watching.pacer.refresh()
-    assert header.headline.text == "Healthy"
+    assert header.headline.text == "The cluster was healthy"
     assert header.live.text() == f"Now: {live.monitor.state.health.headline}"
     assert header.live.grab().toImage().pixelColor(4, header.live.height() // 2) == watching.view.theme.critical_fill
 
@@ -307,16 +309,15 @@ async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWin
     card.setFocus()
     QTest.keyClick(card, Qt.Key.Key_Space)
     assert watching.view.node == "node2"
-    assert not watching.view.is_paused
+    assert watching.view.is_present
 
 
 async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> None:
     header = watching.panels.header
     click(header.pause)
     assert header.pause.text() == "Go live"
-    assert header.time.text().startswith("Paused at ")
+    assert header.time.text().startswith("as it was at ")
     assert header.live.text() == "Now: Healthy"
-    assert header.headline.duration.endswith(", paused")
     click(header.pause)
     assert header.pause.text() == "Pause"
 
@@ -351,10 +352,11 @@ async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host:
     click(watching.panels.header.pause)
     choose_action(watching.commands["times.local"])
     paused = watching.panels.header.time
-    assert "UTC+" in paused.text() or "UTC-" in paused.text()
+    assert "UTC+" in paused.toolTip() or "UTC-" in paused.toolTip()
     assert host.settings.current.window.times == "local"
     host.settings.put(("window", "times"), "utc")
-    assert paused.text().endswith("UTC")
+    assert "2023-11-14 22:13:20.000 UTC" in paused.toolTip()
+    assert "UTC+" not in paused.toolTip()
 
 
 async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
@@ -433,6 +435,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     watching: MainWindow, host: FakeHost, live: FakeCluster, settings: QSettings
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    show(watching.view, None)
     show(watching.view, live.monitor)
     press(watching, "Ctrl+K")
     palette = watching.command_controller.palette

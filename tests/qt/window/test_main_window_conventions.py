@@ -38,7 +38,7 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
 async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) -> None:
     for letter in f"{string.ascii_letters} ?":
         QTest.keyClicks(watching, letter)
-        assert not watching.view.is_paused
+        assert watching.view.is_present
         assert watching.panels.side.isHidden()
     assert not any(dialog.isVisible() for dialog in watching.findChildren(QDialog))
 
@@ -71,6 +71,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
 @pytest.mark.slow
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
+    show(watching.view, None)
     show(watching.view, live.monitor)
     choose_action(watching.commands["clusters.all"])
     assert watching.panels.banner.text == ""

@@ -78,7 +78,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
 @pytest.mark.slow
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
-    assert replay.now_ns() < replay.last_ns
+    window.view.navigator.select_time(replay.first_ns)
     dialog = window.playback_controller.saving.save_recording(None, None, None)
     assert dialog is not None
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}

@@ -88,7 +88,7 @@ async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
     click(window.panels.faults)
     assert window.panels.side.isHidden()
     show(window.view, None)
-    assert window.panels.faults.isHidden()
+    assert not window.panels.faults.isVisible()
 
 
 async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow) -> None:
@@ -98,13 +98,11 @@ async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow)
     assert window.panels.side.isHidden()
 
 
-async def test_escape_ends_a_pause_after_it_has_closed_the_panel(window: MainWindow) -> None:
+async def test_one_escape_closes_the_panel_and_ends_a_pause(window: MainWindow) -> None:
     window.view.navigator.pause()
     window.panels.show_why()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
-    assert (window.panels.side.isHidden(), window.view.is_paused) == (True, True)
-    QTest.keyClick(window.panels.timeline.rows, Qt.Key.Key_Escape)
-    assert not window.view.is_paused
+    assert (window.panels.side.isHidden(), window.view.is_present) == (True, True)
 
 
 async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow) -> None:

@@ -170,7 +170,7 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     window: MainWindow, tmp_path: Path, fake: FakeCluster
 ) -> None:
     write_example(tmp_path / "example.journal")
-    show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config, 2**62))
+    show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config))
     charts = window.panels.charts
     charts.range.follow(EVERYTHING)
     await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")

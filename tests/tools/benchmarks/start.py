@@ -67,7 +67,7 @@ def is_complete(window):
     if not arguments:
         return True
     timeline = window.panels.timeline
-    has_title = window.panels.header.headline.text or window.view.is_past_incident
+    has_title = window.panels.header.headline.text
     return has_title and (timeline.model.rowCount() or "--demo" in arguments)
 
 def opened(window):

@@ -40,13 +40,13 @@ from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.header import Header
-from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from tests.qt.connect.checks import add_results
+from tests.qt.window.steps import arrived
 from tests.support.etcd.real_logs import REAL
 from tests.support.waiting import until
 from tests.tools.gallery.stage import PROFILES, Stage
@@ -151,7 +151,7 @@ def _past_incident(part: Find) -> Find:
         stage.window.view.navigator.open_incident(
             next(body for body in bodies if isinstance(body, Incident) and body.until_ns)
         )
-        await until(lambda: view.is_replay)
+        await arrived(stage.window)
         await stage.settle()
         return await part(stage)
 
@@ -165,7 +165,7 @@ async def _logs(stage: Stage) -> QWidget:
     replay, _sentence = await Opener(folder).open(path, 0)
     window.view.navigator.open_file(replay)
     window.view.navigator.open_worst_incident()
-    await until(lambda: window.view.is_past_incident)
+    await arrived(window)
     return window
 
 
@@ -260,13 +260,6 @@ SHOWN: Final = (
     Panel(PANELS, "Why?", SidePanel, _why, ALL - {"empty"}),
     Panel(FRAME, "Past incident", MainWindow, _past_incident(_sized(1366, 768)), WITH_PAST),
     Panel(FRAME, "Past incident in 960 × 540", MainWindow, _past_incident(_sized(960, 540)), WITH_PAST),
-    Panel(
-        PANELS,
-        "Title of a past incident",
-        IncidentTitle,
-        _past_incident(_of(lambda stage: stage.window.panels.title)),
-        frozenset({"live", "long", "scripts"}),
-    ),
     Panel(PANELS, "Node", SidePanel, _node, ALL - {"empty", "loading"}),
     Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
     Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),

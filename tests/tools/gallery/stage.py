@@ -18,6 +18,7 @@ from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
+from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, FakeDemo, FakeHost
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
@@ -55,7 +56,7 @@ class Stage:
     async def put_away(self, shown: QWidget) -> None:
         """Close what was opened, and bring the window back to what it was."""
         self.window.view.open_node(None)
-        if self.window.view.is_past_incident:
+        if self.window.view.navigator.incident is not None:
             self.window.view.navigator.go_live()
         if isinstance(shown, SidePanel):
             shown.hide()
@@ -153,8 +154,8 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             window.view.navigator.pause()
             await cluster.run(state.goes_on_s)
         case "replay":
-            window.view.navigator.seek(fake.now_ns - 17 * NS)
-            await until(lambda: window.view.replay is not None)
+            window.view.navigator.select_time(fake.now_ns - 17 * NS)
+            await arrived(window)
         case "faults":
             window.panels.side.open("demo")
         case _:
