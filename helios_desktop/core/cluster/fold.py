@@ -107,6 +107,8 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     """
     last_ns, is_tick = state.now_ns, observation.kind is Kind.TICK
     state = track_lateness(state, observation.received_ns, is_tick=is_tick)
+    if state.now_ns < last_ns:  # the clock was set back, which changes every age
+        state = replace(state, outdated=Outdated.VERDICT)
     if is_tick:
         state, missed = _fold_missed_tick(state, last_ns, observation)
         state, found = _fold_tick(state, observation)

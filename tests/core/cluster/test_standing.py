@@ -126,3 +126,10 @@ def test_random_faults_are_judged_at_once(seed: int) -> None:
 def test_real_recording_is_judged_as_at_every_tick(path: Path) -> None:
     stored = msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Stored | list[Observation])
     share_skipped(stored.observations + stored.product if isinstance(stored, Stored) else stored)
+
+
+def test_clock_that_is_set_back_is_news() -> None:
+    share_skipped(
+        replace(seen, received_ns=seen.received_ns - 100 * NS) if seen.received_ns >= START_NS + 60 * NS else seen
+        for seen in plain_cluster(1, 1, 1, 0, 0)
+    )
