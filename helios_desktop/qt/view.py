@@ -25,7 +25,7 @@ from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
 from helios_desktop.core.timeline.hindsight import Hindsight, hindsight
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.navigator import LOADING, Navigator, is_same_cluster
+from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator, is_same_cluster
 from helios_desktop.qt.shown import Page, Shown, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -84,6 +84,7 @@ class ViewContext(QObject):
         self._node: str | None = None
         self._description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None
+        self._without_periods = LOADING
         self._past: tuple[object, Hindsight] | None = None
         self._zone = reload_time_zone()
         zone_timer = QTimer(self)
@@ -98,7 +99,7 @@ class ViewContext(QObject):
     def _follow(self, before: Shown) -> None:
         old, new = source_of(before), self.source
         if old is not None and not is_same_cluster(old, new):
-            self.periods = None
+            self.periods, self._without_periods = None, LOADING
             self.open_node(None)
             self.leaving_cluster.emit()
         if old is not new:
@@ -185,9 +186,9 @@ class ViewContext(QObject):
         if description != before:
             self.description_changed.emit()
 
-    def show_periods(self, periods: Sequence[Row]) -> None:
-        """Set `periods`, which can change what is known about the selected time."""
-        before, self.periods = self.past, periods
+    def show_periods(self, periods: Sequence[Row] | None) -> None:
+        """Set `periods`, which can change what is known about the selected time. None if they cannot be read."""
+        before, self.periods, self._without_periods = self.past, periods, UNREADABLE
         if self.past != before:
             self.time_changed.emit()
 
@@ -206,7 +207,7 @@ class ViewContext(QObject):
         """Why nothing is known about the selected time, such as `Loading…`; otherwise ""."""
         if (selected := self.navigator.selected) is None:
             return ""
-        return selected.problem if selected.state is None else LOADING if self.periods is None else ""
+        return selected.problem if selected.state is None else self._without_periods if self.periods is None else ""
 
     @property
     def state(self) -> ClusterState:

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.roles import leadership_intervals
+from helios_desktop.core.cluster.history.roles import leadership_at
 from helios_desktop.core.cluster.incidents.faults import covered_ns
 from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
@@ -164,7 +164,8 @@ def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
         return MemberHealth(recorded.id) if recorded.is_lost else replace(recorded, label="")
     finding = _finding(fault)
     if not is_loss(row):
-        return replace(MemberHealth(recorded.id) if recorded.is_lost else recorded, label=finding.label)
+        is_back = recorded.is_lost and _scope(fault) is not Scope.CAUSE
+        return replace(MemberHealth(recorded.id) if is_back else recorded, label=finding.label)
     found = Reachability.PARTITIONED if fault.cause == "partitioned" else Reachability.UNREACHABLE
     return MemberHealth(
         recorded.id,
@@ -182,7 +183,7 @@ def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: Clu
     """A leader was still believed for a while after it had gone."""
     outage = None if row is None else row.outage
     is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
-    lane = next((lead for lead in leadership_intervals(latest) if lead.since_ns <= at_ns < lead.until_ns), None)
+    lane = leadership_at(latest, at_ns)
     has_led = not is_leaderless if lane is None else lane.leader == health.leader
     if health.leader and has_led and health.leader not in _lost(health.members.values()):
         return health

@@ -139,7 +139,7 @@ class GraphCanvas(QWidget):
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.navigator.time_selected.connect(self._show_selected_time)
-        view.navigator.arrived.connect(self._fill_tables)
+        view.time_changed.connect(self._fill_tables)
         view.node_changed.connect(self.redraw)
         view.incident_changed.connect(self.redraw)
 
@@ -159,7 +159,7 @@ class GraphCanvas(QWidget):
     def zoom_to(self, since_ns: int, until_ns: int) -> None:
         """Show a time range in epoch nanoseconds, moved so that it does not end after the data."""
         excess_ns = max(0, until_ns - self.view.end_ns - NS)
-        first_ns = min(self._loader.first_ns or 0, self.pinned_ns or since_ns)
+        first_ns = min((self.view.replay or self._loader).first_ns or 0, self.pinned_ns or since_ns)
         self.range.select(max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS)
 
     # Layout
@@ -224,7 +224,7 @@ class GraphCanvas(QWidget):
             return 0
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
-        texts = {*map(names.of, (*self.view.latest.members, *(line.name for line in lines)))}
+        texts = {*map(names.of, ("cluster", *self.view.latest.members, *(line.name for line in lines)))}
         texts |= {f"from {names.of(line.sender)}" for line in lines if line.sender}
         widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
@@ -453,7 +453,7 @@ class GraphCanvas(QWidget):
         if count_days(zone, at_ns, view.end_ns) > 1:
             when = f"{day_text(at_ns, zone)}\n{when}"
         leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
-        if at_ns == (self.pinned_ns or self._drawn_ns):
+        if at_ns == (self.pinned_ns or self._drawn_ns) and not view.missing:
             when, leader = "now" if view.is_present else when, view.health.leader
         self.labels.show_values(self.drawn, when, leader)
 

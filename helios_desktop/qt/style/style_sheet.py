@@ -233,7 +233,9 @@ def header_sheet(px: int) -> str:
     Args:
         px: The font size in pixels, before scaling with the system's font.
     """
-    return f"QHeaderView::section {{ padding: 0 1px; font-size: {scaled(px)}px; }}"
+    return (
+        f"QHeaderView, QHeaderView::section {{ font-size: {scaled(px)}px; }} QHeaderView::section {{ padding: 0 1px; }}"
+    )
 
 
 def style_sheet(name: str, **colours: QColor) -> str:

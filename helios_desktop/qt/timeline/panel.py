@@ -318,6 +318,7 @@ class TimelinePanel(QWidget):
 
     def _fail(self, error: Exception) -> None:
         self.is_loading = False
+        self._view.show_periods(None)
         if isinstance(error, PatternError):
             self.header.show_message(str(error), is_error=True)
             self.page, self._has_page = Page(incidents=self.page.incidents, periods=self.page.periods), False

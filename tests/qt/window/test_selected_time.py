@@ -97,7 +97,7 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
         may_end.wait(60)
         return state_at(*arguments)
 
-    monkeypatch.setattr(navigator, "state_at", held)
+    monkeypatch.setattr(navigator, "members_at", held)
     shown: list[int] = []
     window.view.navigator.arrived.connect(lambda: shown.append(window.view.state.now_ns // NS - START_S))
     click_time(window, START_S + 10)

@@ -14,6 +14,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import drawn
 from tests.support.fakes import FakeCluster, show
+from tests.support.recordings import go_on
 from tests.support.waiting import until
 
 POINTS_14 = 14 * 96 / 72 / 13
@@ -43,8 +44,7 @@ class PlainCluster:
             if "node1" not in silent:
                 stats = mean | {"min_value_ms": 0.5, "max_value_ms": 750}
                 self.fake.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
-            for _second in range(5):
-                self.fake.tick()
+            go_on(self.fake, 5, nodes=())
 
 
 async def settle(window: MainWindow) -> None:
@@ -163,5 +163,5 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
     assert (first.label, second.label, second.until_ns) == ("node2 not responding", "node3, node4", None)
     assert ((first.until_ns or 0) - first.since_ns) / NS == pytest.approx(35, abs=2)
     for at_ns, words in ((first.since_ns + 10 * NS, "node2 did not respond"), (first.since_ns - 10 * NS, "")):
-        user.move(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
+        user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
         assert words in charts.toolTip() if words else not charts.toolTip()

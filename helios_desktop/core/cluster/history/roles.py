@@ -115,6 +115,14 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     return tuple(found)
 
 
+def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
+    """Return the one of the `leadership_intervals` that has a time; None if the state does not reach it."""
+    led = bisect_right(state.leaderships, at_ns, key=lambda span: span.since_ns)
+    stopped = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns[0])
+    near = replace(state, leaderships=state.leaderships[:led][-2:], outages=state.outages[:stopped][-2:])
+    return _interval_at(leadership_intervals(near), at_ns) if led else None
+
+
 def _uncertain_ends(
     leaderless: Sequence[LeadershipInterval], led: Sequence[LeadershipInterval], now_ns: int
 ) -> Iterator[LeadershipInterval]:
