@@ -450,7 +450,7 @@ class GraphCanvas(QWidget):
         view, zone = self.view, clock_style(self.view.times)
         at_ns = self._read_ns or min(self.data.now_ns, self.scale.until_ns)
         when = f"at {point_text(at_ns, zone)}"
-        if count_days(zone, at_ns, view.end_ns) > 1:
+        if count_days(zone, at_ns, self.scale.since_ns, view.end_ns) > 1:
             when = f"{day_text(at_ns, zone)}\n{when}"
         leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
         if at_ns == (self.pinned_ns or self._drawn_ns) and not view.missing:
