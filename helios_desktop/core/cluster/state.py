@@ -262,9 +262,9 @@ class ObserverState(Struct, frozen=True, gc=False):
     not_understood: Sourced[str] | None = None
     """The beginning of the last message that was not understood, and the reason as a phrase."""
     skipped: str = ""
+    """The fields that were last left out of a message, because their type or size was wrong."""
     error: Sourced[str] | None = None
     """The last `error` message of the server."""
-    """The fields that were last left out of a message, because their type or size was wrong."""
 
     connection: ConnectionState = ConnectionState()
     traffic: Traffic = Traffic()
