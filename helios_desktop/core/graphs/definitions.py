@@ -274,7 +274,8 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         for rpc in sorted(stats, key=lambda rpc: (has_kinds or rpc != ALL_RPCS, rpc))
     }
     for rpc in range_rpcs(keys):
-        choices.setdefault(rpc, ["mean" if _has_totals(rpc, keys) else ", ".join(RANGE_STATS), *RANGE_STATS])
+        sent = (stat for stat in RANGE_STATS if SeriesKey("rpc_range", rpc, stat) in keys)
+        choices.setdefault(rpc, ["mean" if _has_totals(rpc, keys) else ", ".join(RANGE_STATS), *sent])
     return choices
 
 
