@@ -206,7 +206,8 @@ def _leader_text(summary: RangeSummary) -> str:
         text = f"The leader was {leaders[0]}, elected during this period."
     else:
         # Only the term proves that there was no election between two reports.
-        is_proved = not unknown_ns and spans[0][0].term is not None
+        ends_blind = any(span.until_ns is None for span in summary.end.blind_spans)
+        is_proved = not (unknown_ns or ends_blind) and spans[0][0].term is not None
         text = f"The leader was {leaders[0]}{', and there was no election' if is_proved else ''}."
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 

@@ -363,8 +363,8 @@ def graph(
     row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
     axis, reading, y_of = row.axis, row.extreme() or GraphReading(), partial(y_on, row.axis)
     main = [(line, curve) for line, curve in found if line in [read.line for read in row.read_lines]] or found
-    _line, worst = max(main, key=lambda pair: (pair[0].name == reading.line, pair[1].high.max()))
-    if during is None:
+    worst_line, worst = max(main, key=lambda pair: (pair[0].name == reading.line, pair[1].high.max()))
+    if during is None and not worst_line.key.is_bound:
         reading = GraphReading(shown.value_text(worst.high.max()), extreme="peak")
     if reading.extreme:
         usual = worst.usual(unusual)
@@ -453,7 +453,8 @@ def chart(
     members = member_lanes(periods, leads, span[0])
     nodes = list(members)
     lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
-    lanes.append(("Faults", list(_fault_lane(rows, span))))
+    if (faults := list(_fault_lane(rows, span))) or lanes:
+        lanes.append(("Faults", faults))
     colours, during = member_colours(nodes), None if description is None else description.span_ns
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     found = [*missing, *bands(periods, *span)]
