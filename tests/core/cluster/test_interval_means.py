@@ -46,7 +46,7 @@ def test_spike_in_totals_has_its_height_and_the_caption_says_so(before: int, dig
     first, *_others = graph.lines(guide.series.keys(), guide.state)
     means = guide.latency(RPC, first.key.stat)
     assert sorted(set(means.values), reverse=True)[:2] == pytest.approx([100, 2.5], rel=0.03)
-    assert "mean between two messages" in graph.caption
+    assert "between two messages" in graph.caption
     assert guide.latency(RPC, "avg").values.tolist() == [sent["avg_value_ms"] for sent in server(before, digits)]
 
 

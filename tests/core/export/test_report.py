@@ -69,7 +69,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
-    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding (approximate time)"
+    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
@@ -79,13 +79,16 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
     assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
     assert "probably stopped, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
-    assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
+    assert lanes(page)[-2:] == [
+        "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s",
+        "node-1, the leader, was probably stopped.",
+    ]
     chart = page.one("div", class_="chart")
-    assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
+    assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3", "Faults"]
     assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
     _term, commits = chart.all("div", class_="graph")
     assert not commits.all("div", class_="stop"), "the pause is only possible"
-    assert commits.all("div", class_="hatch")[-1].attributes["title"].endswith("may have paused for up to 5.7\xa0s")
+    assert {bar.attributes["title"] for bar in commits.all("div", class_="hatch")} <= {"no data"}
 
 
 @pytest.mark.slow

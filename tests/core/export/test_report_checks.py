@@ -155,9 +155,14 @@ def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan
 
 def test_times_without_writes_and_with_only_logs_are_named() -> None:
     writes = WriteHistory(rises=tuple(Rise(1, 0, at_s * NS) for at_s in (90, 115, 130)))
-    assert said(checked(replace(STATE, writes=writes, logged_until_ns=110 * NS)), "Writes") == (
+    observer = three_live().observer("node1")
+    observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
+    state = replace(STATE, writes=writes, observers={"node1": observer})
+    after_gap = replace(state, writes=replace(writes, since_ns=147 * NS))
+    assert said(checked(after_gap), "Writes") == "Writes were applied, and no outage was seen."
+    assert said(checked(replace(state, logged_until_ns=110 * NS)), "Writes") == (
         "For 10 s there are only logs, which show neither writes nor measurements. "
-        "After that: writes were applied, but none in the last 20 s. No outage was seen."
+        "After that: writes were applied, but none in the last 18 s with data. No outage was seen."
     )
 
 

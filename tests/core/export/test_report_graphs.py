@@ -1,7 +1,10 @@
 """The graphs and lanes of a report."""
 
+import re
 from datetime import UTC
 from functools import partial
+from itertools import accumulate
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -25,9 +28,14 @@ from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.time_axis import AxisRange
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.formatting import TimeFormatter
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
+from tests.core.timeline.periods import fault
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES
+from tests.support.reports import record, report
 
 SPAN = (0, COLUMNS * NS)
 """One column per second."""
@@ -152,6 +160,7 @@ def test_gaps_are_hatched_visibly_and_only_within_the_chart() -> None:
     summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState())], missing, ())
     drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None)
     assert [(bar.x, bar.width) for bar in drawn.shades] == [(10, 10), (50, 0.15), (99.85, 0.15)]
+    assert drawn.lanes == []
 
 
 def store_of(time_s: float, *keys: SeriesKey) -> SeriesStore:
@@ -176,3 +185,52 @@ def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
     curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")))
     drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
     assert ([line.name for line in drawn.lines], drawn.extreme) == (["max"], "")
+
+
+def test_lane_of_faults_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
+    outages = Outage((50 * NS, 60 * NS), 90 * NS, 99 * NS), Outage((200 * NS, 205 * NS), 205 * NS, 210 * NS)
+    summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState(outages=outages))], [], ())
+    rows = [fault("stopped", "a", -9, -1), fault("stopped", "b", 60, 120), fault("slow_replication", "c", 450, None)]
+    drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)
+    bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(drawn.lanes)["Faults"]]
+    assert bars == [("lost", 10, 10, "b stopped"), ("affected", 75, 25, "c slow")]
+    assert [(bar.kind, bar.x, bar.width) for bar in drawn.shades] == [("stop", 10, 5)]
+
+
+def server_with_totals() -> Guide:
+    """Return a server whose latency is 2.54 ms, except for most of the time, when it is 100 ms."""
+    guide = Guide()
+    for number, sum_ms in enumerate(accumulate([2.54] * 10 + [100] * 16 + [2.54] * 4), 1):
+        stats = {"count": 100 * number, "avg_value_ms": sum_ms / number, "min_value_ms": 0.1, "max_value_ms": 9_000}
+        guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+        guide.run(5)
+    return guide
+
+
+def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
+    guide, colours = server_with_totals(), member_colours(["a", "b"])
+    span = guide.observations[0].received_ns, guide.now_ns
+    curves = Curves(span, ["latency"])
+    curves.add(guide.series)
+    senders = (0, "a"), (sum(span) / 2 / NS, "b")
+    drawn = graph(*next(curves.graphs(guide.state)), span, colours, None, senders=senders)
+    assert [(line.name, line.colour) for line in drawn.lines] == [
+        ("mean", colours["b"]._replace(stroke="solid")),
+        ("", colours["a"]._replace(stroke="solid")),
+        ("avg since start", colours["b"]._replace(stroke="dashed")),
+        ("", colours["a"]._replace(stroke="dashed")),
+    ]
+    later, earlier = ([float(x) for x in re.findall(r"[ML]([\d.]+)", line.path)] for line in drawn.lines[:2])
+    assert max(earlier) < 500 < min(later)
+    assert drawn.extreme.split() == ["100", "ms"]
+
+
+def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connection(tmp_path: Path) -> None:
+    guide = server_with_totals()
+    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    guide.wait(60)
+    page = report(record(tmp_path / "a.helios", guide.observations))
+    assert "rose to 100 ms (usually 2.5 ms)" in page.text
+    assert re.search(r"100 ms\W*peak\W*usually 2.5 ms", page.text)
+    assert "Writes were applied, and no outage was seen." in page.text
+    assert "The leader was node1 in term 5." in page.text

@@ -1,9 +1,8 @@
-"""Red is for what is proved. What is possible, and time without a connection, is hatched."""
+"""Red is for a proved or probable outage. Time without a connection is hatched."""
 
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
-from helios_desktop.core.graphs.bands import Band, bands, label_order, label_sides
+from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
@@ -17,7 +16,7 @@ def bands_of(state: ClusterState) -> list[Band]:
     return bands([Period(0, state.now_ns, state, {}, ())], 0, state.now_ns)
 
 
-def test_handover_is_hatched_for_as_long_as_its_label_says() -> None:
+def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
     guide = Guide()
     guide.run(30)
     seen_ns = guide.now_ns
@@ -79,13 +78,9 @@ def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -
     assert bands([Period(10, 20, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(10, 20, outage, (10, 20))]
 
 
-def test_labels_go_to_the_worst_bands_first_and_keep_away_from_other_bands() -> None:
-    outage = Outage((0, 0), 1, 1)
-    red, short, long = Band(100, 110, outage, (100, 110)), Band(130, 150, outage), Band(180, 400, outage)
-    found = [short, long, Band(900, 950), red]
-    assert label_order(found) == [red, long, short]
-    assert [label_sides(band, found, TimeScale(0, 1_000, 1_000), 30) for band in (red, short, long)] == [
-        [(100, -1), (110, 1)],
-        [],
-        [(400, -1), (400, 1)],
-    ]
+def test_probable_outage_is_red_unless_it_may_have_taken_no_time() -> None:
+    times = ((8, 11), 14, 17), ((20, 21), 21, 26), ((30, 31), 31, None)
+    outages = tuple(Outage(began, lasted, ended, is_proved=False, is_probable=True) for began, lasted, ended in times)
+    found = bands_of(ClusterState(now_ns=40, outages=outages))
+    assert [band.proved_ns for band in found] == [(11, 14), None, (31, 40)]
+    assert found[-1].text == "writes probably stopped"

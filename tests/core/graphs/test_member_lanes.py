@@ -1,13 +1,15 @@
 """The lane of a member agrees with that of the leaders."""
 
-from helios_desktop.core.cluster.history.roles import LeadershipInterval
+from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes
-from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes, senders_of
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 from tests.support.fold_driver import three_live
+from tests.support.guide_messages import Guide
 from tests.support.incidents import incident_of
 
 
@@ -49,7 +51,7 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
         },
     )
     unrelated = incident_of("member_lists_differ", ["node2"], 35, 90)
-    periods = [Period(10, 100, state, {}, (IncidentMark(stop, 1), IncidentMark(unrelated, 2)))]
+    periods = [Period(10, 100, state, {}, (stop, unrelated))]
     leads = leader_lane(periods, 20)
     assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
     assert leader_lane(periods, 55) == leads[1:]
@@ -66,3 +68,32 @@ def test_three_elections_in_quick_succession_are_a_crowd() -> None:
     terms = {0: 1, 100: 2, 105: 3, 107: 3, 110: 4, 200: 5, 205: 6}
     leads = [LeadershipInterval("a", term, at_ns, at_ns + 1) for at_ns, term in terms.items()]
     assert crowded_elections(leads, 10) == [Elections(100, 110, 3)]
+
+
+def test_sender_of_a_latency_is_the_only_watched_node_or_the_leader() -> None:
+    def leads(*nodes: str | None) -> list[LeadershipInterval]:
+        return [LeadershipInterval(node, 1, at_s * NS, (at_s + 1) * NS) for at_s, node in enumerate(nodes, 1)]
+
+    driver = three_live()
+    driver.beat()
+    state, flapping = driver.state, ["node1", "node2"] * 15
+    assert senders_of(leads("node2", None, "node2", "node3", "unwatched"), state) == [
+        (0, "node2"),
+        (4, "node3"),
+        (5, ""),
+    ]
+    assert senders_of(leads("node2"), Guide().state) == [(0, "node1")]
+    assert len(senders_of(leads(*flapping), state)) == 30
+    assert senders_of(leads(*flapping, "node3"), state) == senders_of([], state) == [(0, "")]
+
+
+def test_leadership_at_a_time_is_that_of_the_lane() -> None:
+    spans = tuple(LeadershipSpan(leader=f"n{at}", term=at, since_ns=at, until_ns=at + 8) for at in (10, 20, 30, 40))
+    outages = tuple(Outage((at + 3, at + 4), at + 6, at + 10, is_leaderless=True) for at in (10, 20, 40))
+    state = ClusterState(now_ns=50, leaderships=spans, outages=outages, blind_spans=(BlindSpan(32, 34),))
+    assert leadership_at(state, 9) is leadership_at(state, 50) is None
+    for lead in leadership_intervals(state):
+        for at_ns in range(lead.since_ns, lead.until_ns):
+            found = leadership_at(state, at_ns)
+            assert found is not None
+            assert (found.leader, found.is_known, found.outage) == (lead.leader, lead.is_known, lead.outage)

@@ -97,14 +97,14 @@ def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | Non
         (LAG, data(FLAT, state=off((120, None)), pointed_ns=130 * NS), "Off [old]"),
         (LAG, data(FLAT, state=off((120, None)), pointed_ns=110 * NS), "4 [node1]"),
         # A selected time.
-        (LAG, data(SPIKE, FLAT, focus_s=(120, 125)), "9 peak, usually 1 [node1 high]"),
+        (LAG, data(SPIKE, FLAT, focus_s=(120, 125), unusual=[(120, 140)]), "9 peak, usually 1 [node1 high]"),
         (LAG, data(SPIKE, focus_s=(100, 130)), "9 peak, usually 2 [node1 high]"),
-        (LAG, data(SPIKE, focus_s=(100, 160)), "9 peak [node1 high]"),
+        (LAG, data(SPIKE, focus_s=(100, 160), unusual=[(100, 160)]), "9 peak [node1 high]"),
         (LAG, data(SPIKE, FLAT, focus_s=(120, 130), affected=("node2",)), "4 peak, usually 4 [node2]"),
         (LAG, data(FLAT, focus_s=(120, 130), affected=("node2",)), "4 peak, usually 4 [node1]"),
         (LAG, data(FLAT, focus_s=(120, 130), affected=("node2",), state=LED_BY_NODE1), "4 peak, usually 4 []"),
         (LAG, data("5 5 2 2", focus_s=(110, 160)), "2 peak, no rise [node1]"),
-        (LOW, data(SPIKE, focus_s=(130, 300)), "2 lowest, no drop [node1]"),
+        (LOW, data(SPIKE, focus_s=(130, 300), unusual=[(130, 300)]), "2 lowest, no drop [node1]"),
         (LOW, data("5 5 2 2", focus_s=(110, 115)), "2 lowest, usually 5 [node1]"),
         (LOW, data("5 5 2 2", focus_s=(110, 150)), "35 s without data []"),
         (LOW, data("5 5 2 0", focus_s=(110, 150)), "0 lowest, usually 5 [node1]"),
@@ -140,7 +140,7 @@ def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
         assert [(row.line.name, *row[1:]) for row in graph.legend_rows(leader)] == expected
     assert [graph.sample_of(shown.line, is_peak=True) for shown in graph.lines] == [(130, 9), (100, 7)]
     assert [graph.sample_of(shown.line, is_peak=False) for shown in graph.lines] == [(160, 2), None]
-    graph.update(data(SPIKE, focus_s=(125, 135)))
+    graph.update(data(SPIKE, focus_s=(125, 135), unusual=[(125, 140)]))
     assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
     assert len(drawn(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
 

@@ -9,7 +9,7 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import position_at, state_at
+from helios_desktop.core.recordings.state_at import members_at, position_at, state_at
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import go_on, written
 
@@ -56,8 +56,9 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
         (run,), before, after = reader.runs(), reader.seq_at(gap.since_ns - NS), reader.seq_at(gap.until_ns + NS)
-        known = state_at(reader, run, before), before
-        assert state_at(reader, run, after, known) == position_at(reader, after).projection.state
+        known, whole = (members_at(reader, before), before), position_at(reader, after).projection.state
+        assert state_at(reader, run, after) == whole
+        assert members_at(reader, after, known).observers == whole.observers
     replay = await open_replay(recorded.path, fake.monitor.config)
     assert replay.log.end == fake.monitor.log.end
     assert {name: observer.traffic.messages for name, observer in replay.state.observers.items()} == {

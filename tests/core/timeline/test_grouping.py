@@ -8,10 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats
 from helios_desktop.core.timeline.row import Query, Row, RowKind
+from tests.core.timeline.periods import outage, period
 from tests.support.fold_driver import three_live
 from tests.support.timelines import followed, recorded, rows_of
 
@@ -112,3 +114,18 @@ def test_messages_that_are_not_understood_share_a_row_per_node_and_type(tmp_path
                 "node1 sent the unknown type “keepalive” 3 times:",
                 "node2 sent the unknown type “keepalive” 3 times:",
             ]
+
+
+@pytest.mark.parametrize(("won_s", "is_joined"), [(97, False), (98, True), (107, True), (108, False)])
+def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool) -> None:
+    won = period("won", won_s, won_s, RowKind.ELECTIONS, is_new_leader=True, rest="in term 2")
+
+    def texts(pause: Row) -> set[str]:
+        rows = sorted([won, pause], key=lambda row: row.position, reverse=True)
+        groups = group_repeats(rows, UTC)
+        assert [row for group in groups for row in group.rows] == rows
+        return {plain_numbers(group.row.text) for group in groups}
+
+    apart, joined = {"won in term 2", "pause"}, {"won in term 2. Writes may have paused for up to 4.0 s."}
+    assert texts(outage(100, 100)) == (joined if is_joined else apart)
+    assert texts(period("pause", 100, 101, outage=outage(100, 101).outage)) == apart

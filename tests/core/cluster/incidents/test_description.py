@@ -200,7 +200,7 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
     description = lab_description("single-killed")
-    assert description.marks[0][1:] == ("n1 stopped responding", "(approximate time)")
+    assert description.marks[0][1:] == ("n1 stopped responding", "")
     assert "firewall" not in description.text
 
 

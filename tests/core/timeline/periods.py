@@ -1,0 +1,30 @@
+"""Rows with a duration, as `Timeline.periods` returns them. Times are in epoch seconds; an end of None lasts."""
+
+from typing import Any
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.row import Row, RowKind
+from tests.support.incidents import incident_of
+
+
+def period(row_type: str, since_s: int, until_s: int | None, kind: RowKind = RowKind.OTHER, **fields: Any) -> Row:
+    length_s = 1 if until_s is None else until_s - since_s
+    fields |= {"duration": f"{length_s} s", "duration_ns": length_s * NS, "is_lasting": until_s is None}
+    return Row(key=row_type, at_ns=since_s * NS, kind=kind, type=row_type, subject=row_type, **fields)
+
+
+def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: Any) -> Row:
+    incident = incident_of(cause, [node], since_s * NS, until_s and until_s * NS, **fields)
+    main = incident.main
+    return period("fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=main.severity)
+
+
+def outage(since_s: int, until_s: int, **fields: Any) -> Row:
+    """Return an outage that may have been 2 s longer at each end. Without a duration, writes may only have paused."""
+    found = Outage(((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
+    if since_s == until_s:
+        return period("pause", since_s, until_s, outage=found)
+    incident, severity = incident_of("no_leader"), Severity.CRITICAL
+    return period("outage", since_s, until_s, RowKind.OUTAGES, incident=incident, outage=found, severity=severity)

@@ -1,0 +1,133 @@
+"""Each headline and sentence about a past time. The rows decide, whatever health was recorded."""
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.health import Health, Reachability, Writes
+from helios_desktop.core.model.incident import Span
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight
+from helios_desktop.core.timeline.row import Row, RowKind
+from tests.core.timeline.periods import fault, outage, period
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, three_live
+
+NOW = START_S + 60
+AROUND = NOW - 5, NOW + 5
+HEALTHY, UNKNOWN, SLOW = "The cluster was healthy", "The health was unknown", "Replication was slow on node2"
+LED = "node1 was leader."
+CALM = f"{LED} Writes worked, and the cluster tolerated 1 failure."
+UNSEEN = "It is unknown whether writes worked."
+
+
+def cluster(writes: int = 1, silent: tuple[str, ...] = ()) -> FoldDriver:
+    driver = three_live()
+    for beat in range(12):
+        driver.wait(5)
+        driver.beat(commit=100 + writes * beat, but=silent if beat > 2 else ())
+    driver.tick()
+    return driver
+
+
+def told(*rows: Row, driver: FoldDriver | None = None, latest: ClusterState | None = None) -> Hindsight:
+    return hindsight((driver or cluster()).state, NOW * NS, rows, latest or ClusterState())
+
+
+@pytest.mark.parametrize(
+    ("row", "level", "headline", "detail"),
+    [
+        (fault("stopped", "node2", NOW + 1, None), Health.HEALTHY, HEALTHY, CALM),
+        (fault("stopped", "node2", NOW - 9, NOW - 1), Health.HEALTHY, HEALTHY, CALM),
+        (fault("stopped", "node2", NOW, NOW + 9), Health.DEGRADED, "node2 was stopped", f"{LED} Writes worked."),
+        (fault("stopped", "node1", *AROUND), Health.DEGRADED, "node1 was stopped", "Writes worked."),
+        (fault("new_cause", "", *AROUND), Health.DEGRADED, "The cluster: new cause", CALM),
+        (fault("slow_replication", "node2", NOW - 30, NOW, detail="200 ms"), Health.DEGRADED, SLOW, CALM),
+        (
+            fault("slow_replication", "node2", NOW - 30, NOW - 15),
+            Health.UNKNOWN,
+            "The cluster had just recovered",
+            f"{SLOW} until a few seconds earlier. {CALM}",
+        ),
+        (fault("slow_replication", "node2", NOW - 30, NOW - 16), Health.HEALTHY, HEALTHY, CALM),
+        (period("latency_rise", *AROUND), Health.UNKNOWN, "Latency was high", f"latency_rise. {CALM}"),
+        (period("no_data", *AROUND), Health.UNKNOWN, "Nothing was reported", f"no_data. {UNSEEN}"),
+        (period("connection_lost", *AROUND), Health.HEALTHY, HEALTHY, f"connection_lost. {CALM}"),
+        (outage(NOW + 2, NOW + 9), Health.UNKNOWN, UNKNOWN, f"{LED} Writes may have paused."),
+        (outage(NOW + 3, NOW + 9), Health.HEALTHY, HEALTHY, CALM),
+        (outage(NOW - 9, NOW - 1, is_leaderless=True), Health.UNKNOWN, UNKNOWN, "Writes may have paused."),
+        (outage(NOW - 9, NOW - 2), Health.HEALTHY, HEALTHY, CALM),
+        (outage(NOW, NOW, is_leaderless=True), Health.UNKNOWN, UNKNOWN, "Writes may have paused."),
+    ],
+)
+def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: str) -> None:
+    health = told(row).health
+    assert (health.level, health.headline, plain_numbers(health.detail)) == (level, headline, detail)
+
+
+@pytest.mark.parametrize(
+    ("fields", "leader", "headline", "writes"),
+    [
+        ({"is_leaderless": True}, "There was no leader.", "Writes were stopped", Writes.STOPPED),
+        ({"is_leaderless": True, "had_leader": True}, LED, "Writes were stopped", Writes.STOPPED),
+        ({"is_refused": True}, LED, "Writes were refused", Writes.STOPPED),
+        ({"is_proved": False, "is_probable": True}, LED, "Writes were probably stopped", Writes.UNKNOWN),
+        ({"is_proved": False}, LED, "The observed members could not write", Writes.UNKNOWN),
+    ],
+)
+def test_outage_claims_only_what_is_proved(fields: dict[str, bool], leader: str, headline: str, writes: Writes) -> None:
+    health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
+    assert (health.level, health.writes) == (Health.CRITICAL, writes)
+    assert (health.headline, health.detail) == (headline, f"{leader} {headline}.")
+
+
+def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
+    stop, slow = fault("stopped", "node3", NOW - 9, None), fault("slow_replication", "node2", *AROUND)
+    health, duration, incident = told(outage(*AROUND), slow, stop)
+    assert (health.headline, duration, incident) == ("node3 was stopped", "for 1 s so far", stop.incident)
+    assert (health.level, health.detail) == (Health.CRITICAL, f"{SLOW}. {LED} Writes were stopped.")
+    members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
+    assert members == [("", False, False), ("Slow", False, False), ("Stopped", True, True)]
+    assert told(slow).duration == "for 10 s"
+
+
+def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
+    span = Span(cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0)
+    stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
+    _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
+    assert (cut.reachability, cut.since_ns) == (Reachability.PARTITIONED, AROUND[0] * NS)
+    assert (stopped.label, stopped.is_lost, stopped.is_stopped) == ("Probably stopped", True, False)
+
+
+def test_recorded_loss_without_a_row_is_neither_a_fault_nor_healthy() -> None:
+    health = told(driver=cluster(silent=("node3",))).health
+    assert (health.headline, health.is_partial, health.members["node3"].is_lost) == ("No fault was seen", True, False)
+
+
+def test_idle_cluster_is_healthy_until_the_last_connection_is_lost() -> None:
+    driver = cluster(writes=0)
+    health = told(driver=driver).health
+    assert (health.headline, health.writes_text) == (HEALTHY, "No write was seen.")
+    for node in THREE:
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    assert told(period("connection_lost", *AROUND), driver=driver).health.headline == "Nothing was reported"
+
+
+@pytest.mark.parametrize(("until_ns", "leader"), [(NOW * NS, None), (NOW * NS + 1, "node1")])
+def test_leader_ends_with_its_lane(until_ns: int, leader: str | None) -> None:
+    span = LeadershipSpan(leader="node1", term=1, since_ns=0, until_ns=until_ns)
+    assert told(latest=ClusterState(now_ns=2 * until_ns, leaderships=(span,))).health.leader == leader
+
+
+def test_doubts_count_only_the_time_range() -> None:
+    lost = period("connection_lost", 10, 20)
+    rows = [period("no_data", 10, 30), period("monitor_suspended", 20, 40), lost, replace(lost, kind=RowKind.STEPS)]
+    rows += [period("latency_rise", 1, 5), period("latency_rise", 50, 55)]
+
+    def between(since_s: int, until_s: int) -> str:
+        return plain_numbers("; ".join(doubts(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
+
+    assert between(0, 60) == "No data for 30 s; A connection was down once; Latency rose sharply 2 times"
+    assert (between(25, 26), between(40, 50)) == ("No data for 1 s", "")
