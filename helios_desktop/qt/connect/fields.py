@@ -77,6 +77,7 @@ class AddressField(QPlainTextEdit):
         elif self.textCursor().block().text() and not event.modifiers() & Qt.KeyboardModifier.ControlModifier:
             self.insertPlainText("\n")  # Qt would insert a line separator, not a new block
         else:
+            event.setModifiers(Qt.KeyboardModifier.NoModifier)  # a dialog only takes the plain key
             event.ignore()
 
     def showEvent(self, event: QShowEvent) -> None:

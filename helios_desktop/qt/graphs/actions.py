@@ -107,11 +107,10 @@ class GraphActions:
             "Show all graphs\tEsc" if is_enlarged else "Enlarge (Esc to go back)",
             partial(self._panel.enlarge, None if is_enlarged else key),
         )
-        if key in shown:  # an open node has graphs of its own
-            menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
-            menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
-            menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(shown) > 1)
-            menu.addSeparator()
+        menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
+        menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
+        menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(shown) > 1)
+        menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))

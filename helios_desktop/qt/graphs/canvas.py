@@ -142,6 +142,7 @@ class GraphCanvas(QWidget):
         view.time_changed.connect(self._fill_tables)
         view.node_changed.connect(self.redraw)
         view.incident_changed.connect(self.redraw)
+        view.navigator.incident_opened.connect(self.shown.show_all_lines)  # a hidden line may explain it
 
     # Which graphs
 

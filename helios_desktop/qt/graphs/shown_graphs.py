@@ -51,9 +51,9 @@ class ShownGraphs(QObject):
     def in_view(self) -> list[GraphRow]:
         """The graphs to draw, from top to bottom: at most `limit` of `wanted`.
 
-        If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph shows
-        the effect of an incident, or was just added. A limit of 1 keeps only the first graph. If the `enlarged` graph
-        is among the kept graphs, it is returned alone.
+        If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph was
+        just added. A limit of 1 keeps only the first graph. If the `enlarged` graph is among the kept graphs, it is
+        returned alone.
         """
         wanted, most = self.wanted, self.limit
         fitting = [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]

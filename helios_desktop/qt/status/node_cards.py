@@ -25,6 +25,7 @@ _MAX_VALUES: Final = 6
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""
 _IN_ONE_ROW: Final = 5
+_MIN_CARD_PX: Final = 160
 _TITLE_SIZE: Final = 15
 _LONG_TITLE: Final = "★ node10 was unreachable"
 
@@ -58,7 +59,7 @@ class NodeCards(QWidget):
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
         # By the window's width, so that the side panel only makes the cards narrower.
         fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
-        rows = -(-count // max(_IN_ONE_ROW, fitting))
+        rows = -(-count // max(1, fitting, min(_IN_ONE_ROW, self.window().width() // scaled(_MIN_CARD_PX))))
         columns = -(-count // rows)
         self._place(columns, [card.node for card in cards])
         room = width // columns - frame
@@ -190,6 +191,8 @@ class NodeCard(RowButton):
         least = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
         state = card.state if measure_text(card.state, _TITLE_SIZE) <= room - least else card.state.partition(",")[0]
         px = fitting_size(state, room - least, _TITLE_SIZE, BODY, SMALL)
+        if measure_text(state, px) > room - least:  # the symbol says it too
+            state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(room - least))
         room -= measure_text(state, px)
         name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(least, room))
         room -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)

@@ -430,6 +430,7 @@ class TimelinePanel(QWidget):
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
         header.newer.clicked.connect(self.follow_present)
+        header.newer.clicked.connect(header.left)
         rows.older.clicked.connect(lambda: self._load(Pager.older))
         rows.verticalScrollBar().valueChanged.connect(self._scrolled)
         rows.customContextMenuRequested.connect(self._show_menu)

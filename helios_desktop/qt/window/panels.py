@@ -245,6 +245,7 @@ class Panels(QWidget):
         is_wide = width >= WIDE_PX and self._view.has_graphs
         self._arrange(is_wide=is_wide)
         self._place_graph_list()
+        self.graph_list.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         is_chosen = 0 < share < 1 and self._view.has_graphs
         lanes, wanted = self.charts.lanes_px, len(self.charts.shown.wanted)
@@ -258,7 +259,8 @@ class Panels(QWidget):
             whole = height + (self.banner.height() if self.banner.isVisible() else 0)
             graphs = share_height(whole - lanes, wanted, measures)
             top = max(round(share * whole), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
-            graphs = fit_graphs(top - lanes, wanted) if is_chosen else graphs
+            most = height - _MIN_PANE_PX
+            graphs = fit_graphs(min(top, most) - lanes, wanted) if is_chosen or top > most else graphs
             self.splitter.setSizes([top, height - top])
         self.charts.set_heights(*graphs)
 
@@ -272,7 +274,6 @@ class Panels(QWidget):
         self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
         self.graph_list.setMinimumWidth(0 if self._is_wide else list_px)
         self.graph_list.setMaximumWidth(width if self._is_wide else list_px)
-        self.graph_list.setMaximumHeight(self.height() // 3 if self._is_wide else self.maximumHeight())
 
     def _open_graph_menu(self) -> None:
         button = self.timeline.header.more_graphs

@@ -94,7 +94,8 @@ class SidePanel(QFrame):
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
         self.setMaximumWidth(width if most < MIN_PX else most)
-        chosen = int(str(self._settings.value(_SETTING, min(measures_for(width).inspector, width // 3), int)))
+        default = min(measures_for(width).inspector, max(width // 3, self.minimumSizeHint().width()))
+        chosen = int(str(self._settings.value(_SETTING, default, int)))
         wanted = scaled(MIN_PX) if isinstance(self._stack.currentWidget(), DemoPanel) else chosen
         own = max(MIN_PX, min(wanted, most))
         self.splitter.refresh()  # shows the handle now, so that the graphs are resized only once
