@@ -80,10 +80,10 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     wait(5, live)
     recover(live)
     choose_action(window.commands["events.incidents"])  # those of the other cluster
-    assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (1, 0)
+    assert (panels.header.alerts_elsewhere, panels.timeline.header.unseen_button.isHidden()) == (1, True)
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
     driver.host.window.view.navigator.show(opened)
-    assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
+    assert (panels.header.alerts_elsewhere, panels.timeline.header.unseen_button.text()) == (0, "1 new")
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
     assert panels.timeline.header.unseen_button.isVisibleTo(panels)
     choose_action(window.commands["events.incidents"])

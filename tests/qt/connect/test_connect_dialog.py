@@ -270,23 +270,24 @@ async def test_warning_names_the_unencrypted_host(asked: Asked) -> None:
     assert "a.example.com" not in asked.note("plain_text")
 
 
-async def test_tab_leaves_the_addresses_and_enter_connects(asked: Asked) -> None:
+async def test_tab_leaves_the_addresses(asked: Asked) -> None:
     asked.fill("localhost:8080")
     asked.dialog.form.address.setFocus()
     QTest.keyClick(asked.dialog.form.address, Qt.Key.Key_Tab)
     assert asked.dialog.focusWidget() is asked.dialog.form.username
-    QTest.keyClick(asked.dialog.form.address, Qt.Key.Key_Return)
+
+
+@pytest.mark.parametrize(("new_line", "connect"), [("Return", "Return, Return"), ("Shift+Return", "Ctrl+Return")])
+async def test_enter_begins_a_line_and_connects_on_an_empty_one(asked: Asked, new_line: str, connect: str) -> None:
+    field = asked.dialog.form.address
+    asked.fill("")
+    user.fill(field, "localhost:1")
+    user.press(field, new_line)
+    QTest.keyClicks(field, "localhost:2")
+    assert (asked.dialog.isVisible(), field.text()) == (True, "localhost:1\nlocalhost:2")
+    user.press(field, connect)
     await asyncio.sleep(0)
     assert asked.dialog.result() == QDialog.DialogCode.Accepted
-    assert asked.dialog.form.address.text() == "localhost:8080"
-
-
-def test_enter_with_shift_begins_a_line(asked: Asked) -> None:
-    QTest.keyClicks(asked.dialog.form.address, "localhost:1")
-    QTest.keyClick(asked.dialog.form.address, Qt.Key.Key_Return, Qt.KeyboardModifier.ShiftModifier)
-    QTest.keyClicks(asked.dialog.form.address, "localhost:2")
-    assert asked.dialog.isVisible()
-    assert asked.dialog.form.address.text() == "localhost:1\nlocalhost:2"
 
 
 def test_address_field_grows_from_three_to_five_lines(asked: Asked) -> None:

@@ -5,14 +5,12 @@ from PySide6.QtCore import QSettings
 from PySide6.QtTest import QSignalSpy
 
 from helios_desktop.core.graphs.definitions import standard_graphs
-from helios_desktop.core.graphs.graph import IncidentFocus
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, legend, run
+from tests.qt.graphs.driver import NBSP, drawn, legend, run
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.incidents import incident_of
 from tests.support.recordings import written
 
 
@@ -75,44 +73,6 @@ def test_screen_reader_is_not_interrupted_by_new_values(panel: GraphsPanel, live
     assert f"p99 8{NBSP}ms" in drawn(panel).accessibleDescription()
 
 
-def test_incident_comes_before_an_open_node_and_each_asks_for_its_room(panel: GraphsPanel, live: FakeCluster) -> None:
-    run(live, 20)
-    show(panel.view, live.monitor)
-    settle(panel)
-    heights: list[None] = []
-    panel.heights_changed.connect(lambda: heights.append(None))
-
-    def rows() -> str:
-        settle(panel)
-        assert heights
-        heights.clear()
-        lanes = [lane.node if lane else "Leader" for lane in panel.lane_rows]
-        return " ".join(lanes + [placed.graph.definition.key for placed in panel.drawn])
-
-    panel.view.open_node("unknown")
-    assert rows() == "Leader latency commit_rate"
-    panel.shown.choose(["lag"])
-    assert rows() == "Leader lag"
-    panel.view.open_node("node2")
-    heights.clear()  # only the drawing finds that the node has two graphs
-    assert rows() == "node2 latency lag"
-    for node in ("node2", "node3"):
-        graph(panel).isolated = "node2"
-        incident = incident_of("stopped", [node], at(8))
-        panel.show_incident(IncidentFocus(incident, (at(8), at(20)), ["latency"], [at(1), at(8), at(18)]))
-        panel.zoom_to(at(5), at(15))
-        assert (rows(), seconds(panel), graph(panel).isolated) == ("node1 node2 node3 latency", [5, 15], None)
-    assert [marker.at_ns for marker in panel.drawn[0].style.markers] == [at(8)]
-    assert list(panel.data.focus_s or ()) == [START_S + 8, START_S + 20]
-    panel.shown.toggle("term")
-    assert rows() == "node1 node2 node3 latency term"
-    panel.show_incident(None)
-    panel.range.reset()
-    assert (rows(), seconds(panel)) == ("node2 latency lag", [-40, 20])
-    panel.view.open_node(None)
-    assert [row.definition.key for row in panel.graphs] == ["lag"]
-
-
 def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 5)
     show(panel.view, live.monitor)
@@ -148,6 +108,4 @@ def test_choice_of_graphs_is_adapted_to_what_the_source_has(settings: QSettings)
     selection = GraphSelection(standard_graphs(), settings)
     selection.show(["term"])
     assert settings.value("graphs") == '{"shown":["term","metric:gauge:elsewhere"]}'
-    assert selection.available(["unknown", "round_trip"]) == ["latency", "commit_rate"]
-    for keys, expected in ("", ""), ("lag latency term", "lag term latency"), ("term latency lag", "latency term lag"):
-        assert list(selection.with_latency(keys.split())) == expected.split()
+    assert selection.available(["unknown", "round_trip", "lag"]) == ["lag"]

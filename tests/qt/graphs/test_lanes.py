@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan, assess
 from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.lanes import Part
-from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import MemberHealth, Reachability
@@ -19,12 +19,13 @@ from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns, boxes, event_at
+from helios_desktop.core.timeline.fault_bars import FaultBar
+from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns, boxes, event_at
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.graphs.sheet import HATCH_PX, NAMES, SCALE, STYLE, WIDTH, Text, column, filled, marked, painted, row
 from tests.support.fakes import FakeCluster
 
-LINE_Y = 18
+LINE_Y = STYLE.measures.lane - BELOW_LINE_PX
 
 
 def lanes_of(turns: Sequence[tuple[int, int]], end_s: int, outages: tuple[Outage, ...] = ()) -> Lanes:
@@ -86,9 +87,9 @@ def spans(*roles: tuple[float, Role | None]) -> tuple[RoleSpan, ...]:
 
 
 def lanes_in(state: ClusterState, *incidents: Incident) -> Lanes:
-    """Return the lanes for the first 1 000 of 1 200 seconds, with the first incident in focus."""
-    lanes, marks = Lanes(), tuple(IncidentMark(incident, 0) for incident in incidents)
-    lanes.update([Period(0, 1_200 * NS, state, SeriesStore(), marks)], state.health, SCALE, *incidents[:1])
+    """Return the lanes for the first 1 000 of 1 200 seconds."""
+    lanes = Lanes()
+    lanes.update([Period(0, 1_200 * NS, state, SeriesStore(), incidents)], state.health, SCALE)
     return lanes
 
 
@@ -97,7 +98,7 @@ def test_each_leader_that_has_room_is_named_and_crowded_elections_are_counted(qa
     lanes = lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000)
     assert [words(lanes, lane) for lane in (None, *lanes.lanes)] == [
         ["a, term 1", "3 elections", "b, term 4"],
-        ["leader, term 1", "3 elections"],
+        ["leader, term 1"],
         ["leader, term 4"],
     ]
     assert filled(row(paint(lanes, None)[0], LINE_Y), DARK.warning) == [500, 530]
@@ -148,11 +149,11 @@ def test_each_part_of_a_failover_is_drawn_at_its_time(qapp: QApplication) -> Non
     assert filled(new, DARK.warning)[:4] == [200, 206, 212, 218]
     assert filled(row(drawn[2][0], LINE_Y - 1), DARK.warning, HATCH_PX) == [200, 300]
     assert filled(column(drawn[0][0], 210), DARK.critical) == [LINE_Y - 2, LINE_Y + 1]
-    for (picture, _texts), unknown in zip(drawn, (500, 400, 500), strict=True):
-        assert marked(row(picture, LINE_Y + 3), HATCH_PX) == pytest.approx(
-            [unknown, unknown + 50, 700, 750, 800, WIDTH], abs=HATCH_PX
+    for (picture, _texts), unknown in zip(drawn, ([], [400, 450], [500, 550]), strict=True):
+        assert marked(row(picture, LINE_Y + 2), HATCH_PX) == pytest.approx(
+            [*unknown, 700, 750, 800, WIDTH], abs=HATCH_PX
         )
-        assert marked(row(picture, LINE_Y + 5)) == [800, WIDTH]
+        assert marked(row(picture, LINE_Y + 3)) == [800, WIDTH]
         assert filled(column(picture, 990), DARK.surface) == [0, STYLE.measures.lane]
     assert [lanes.start_ns(node, 360 * NS) for node in (None, NAMES[0], "other")] == [300 * NS, 350 * NS, None]
     assert blind_since_ns(state) is None
@@ -161,7 +162,7 @@ def test_each_part_of_a_failover_is_drawn_at_its_time(qapp: QApplication) -> Non
     assert words(lanes, lanes.lanes[0]) == ["leader, term 1", "Status is turned off", "unreachable"]
 
 
-def test_faults_of_the_open_incident_are_highlighted_and_named_once(qapp: QApplication) -> None:
+def test_lane_of_a_lost_node_names_the_cause(qapp: QApplication) -> None:
     first, other, last = (
         Fault(cause=cause, node=NAMES[0], since_ns=since_s * NS, until_ns=until_ns)
         for cause, since_s, until_ns in (("first", 100, 300 * NS), ("other", 500, 501 * NS), ("last", 900, None))
@@ -172,10 +173,8 @@ def test_faults_of_the_open_incident_are_highlighted_and_named_once(qapp: QAppli
         Incident(subject="a", opened_ns=1, faults=(first, last)),
         Incident(subject="a", opened_ns=2, faults=(other,)),
     )
-    assert [words(lanes, lane) for lane in lanes.lanes] == [["first", "other", "last"], ["unreachable"] * 2]
+    assert [words(lanes, lane) for lane in lanes.lanes] == [["first", "other"], ["unreachable"] * 2]
     picture, _texts = paint(lanes, lanes.lanes[0])
-    assert filled(row(picture, LINE_Y + 3), DARK.warning_band) == [100, 300, 900, WIDTH]
-    assert marked(column(picture, 180)) == [1, STYLE.measures.lane]
     assert filled(row(picture, LINE_Y), DARK.critical) == [200, 300, 500, 503]
 
 
@@ -200,3 +199,11 @@ def test_event_behind_a_lane_is_the_first_of_the_most_severe_of_its_node(live: F
     log = live.monitor.log
     found = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
     assert [number and log[number].node for number in found] == ["node2", "node1", "node3", None]
+
+
+def test_each_fault_has_a_named_bar_from_its_beginning_to_its_end(qapp: QApplication) -> None:
+    bars = [FaultBar(100 * NS, 101 * NS, f"{NAMES[0]} stopped", True, ()), FaultBar(700 * NS, None, "slow", False, ())]
+    lanes = lanes_in(ClusterState())
+    picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
+    assert [(round(text.left), text.words) for text in texts] == [(106, "a stopped"), (706, "slow")]
+    assert [filled(row(picture, LINE_Y), fill) for fill in (DARK.critical, DARK.warning)] == [[100, 103], [700, WIDTH]]

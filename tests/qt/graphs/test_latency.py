@@ -103,11 +103,11 @@ def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 10}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
-    panel.choose_latency("append_entries", "avg")
-    assert graph(panel).current["interval mean"] == pytest.approx(2.5001)
-    assert "mean between" in graph(panel).definition.caption
+    panel.choose_latency("append_entries", "mean")
+    assert graph(panel).current["mean"] == pytest.approx(2.5001)
+    assert "between two messages" in graph(panel).definition.caption
     panel.choose_latency("append_entries", "max")
-    assert "mean between" not in graph(panel).definition.caption
+    assert "between two messages" not in graph(panel).definition.caption
 
 
 def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:

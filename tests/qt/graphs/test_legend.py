@@ -54,7 +54,7 @@ def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: Graphs
     show(panel.view, live.monitor)
     titles, *rows = legend(panel)
     assert [row[0] for row in rows] == ["node1", *names]
-    assert titles[0] == "8 of 11"
+    assert titles[0] == "9 of 11"
     table = panel.labels.tables[0]
     assert table.viewport().rect().contains(table.visualRect(table.model().index(10, 0)))
 
@@ -73,6 +73,6 @@ def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -
 
 @pytest.mark.usefixtures("spike")
 def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
-    panel.show_notes([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)])
+    panel.show_rows([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)], ())
     assert [marker.is_note for marker in drawn(panel).drawn[0].style.markers] == [True]
-    assert tip(panel, place(panel, START_S + 20)) == "switch replaced"
+    assert tip(panel, place(panel, START_S + 20)).startswith("switch replaced")

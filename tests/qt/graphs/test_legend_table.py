@@ -82,12 +82,7 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
     QApplication.sendPostedEvents()
     assert cells(table, is_bold) == [(1, 3)]
     assert cells(table, lambda item: item.foreground().color() == DARK.warning) == [(0, 3), (1, 3)]
-    assert cells(table, lambda item: item.foreground().color() == DARK.text_tertiary) == [
-        (2, 0),
-        (3, 1),
-        (3, 2),
-        (3, 3),
-    ]
+    assert cells(table, lambda item: item.foreground().color() == DARK.text_tertiary) == [(3, 1), (3, 2), (3, 3)]
     assert cells(table, lambda item: item.foreground().color().name() == "#00ff00") == [(1, 0)]
     assert cells(table, lambda item: item.font().underline()) == [(0, 1), (1, 1), (2, 1)]
     assert cells(table, lambda item: not item.icon().isNull()) == [(0, 0), (1, 0), (3, 0)]
@@ -101,7 +96,7 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
     assert PLACE.contains(table.geometry())
     assert (table.horizontalHeader().height(), table.height()) == (2 * table.rowHeight(0), 6 * table.rowHeight(0))
     colour, stroke = placed.pen_of(lines[1])
-    assert (round(colour.alphaF(), 1), stroke) == (0.5, Qt.PenStyle.DotLine)
+    assert (round(colour.alphaF(), 1), stroke) == (0.6, Qt.PenStyle.DotLine)
     latency = GraphRow(standard_graphs()[0])
     assert table_px(9, [placed.graph, latency], 12, STYLE) > table_px(9, [placed.graph], 12, STYLE)
 

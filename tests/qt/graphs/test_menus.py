@@ -78,7 +78,7 @@ def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPa
     panel.view.open_node("node2")
     graph(panel).isolated = "node2"
     palette["queue"].run()
-    assert (titles(panel), panel.view.node) == (["queue"], None)
+    assert (titles(panel), panel.view.node) == (["queue"], "node2")
     palette["append_entries p50"].run()
     assert (titles(panel), graph(panel).isolated) == (["Latency p50"], None)
     assert panel.shown.keys == ["latency", "metric:gauge:queue", "commit_rate"]
@@ -87,7 +87,7 @@ def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPa
 def test_menu_of_more_graphs_names_the_time_of_past_values(panel: GraphsPanel) -> None:
     panel.range.select(START_S, START_S + 10)
     menu = graph_menu(drawn(panel), panel)
-    assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag"]
+    assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag", "Term"]
     user.choose_in(menu, "Lag")
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     assert (titles(panel), panel.findChildren(QMenu)) == (["Latency p99", "Lag"], [])

@@ -14,7 +14,6 @@ from helios_desktop.qt.widgets.painting import measure_text
 from tests.qt import user
 from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.recordings import elect, go_on
 
 
 @pytest.fixture(autouse=True)
@@ -25,13 +24,13 @@ def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
 
 
 def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) -> None:
-    panel.resize(1_500, panel.height())
+    panel.toggle_node_lanes()
     panel.set_heights(2, 100)
     first, second = (item.area.center().toPoint() for item in drawn(panel).drawn)
     assert tip(panel, place(panel, START_S + 20, first.y())).startswith("node2: 4")
     assert tip(panel, QPoint(20, second.y())).startswith("Commits")
     assert panel.pointed_ns is None
-    assert [tip(panel, QPoint(20, y)) for y in (2, 26, 70)] == ["node1", "node2", "node3"]
+    assert [tip(panel, QPoint(20, y)) for y in (44, 65, 103)] == ["node1", "node2", "node3"]
     user.point(panel, QPoint(panel.width() - 5, second.y() + 30))
     assert not panel.toolTip()
 
@@ -156,20 +155,9 @@ def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, liv
     live.wait(40)
     run(live, 20)
     panel.refresh()
-    drawn(panel).show_notes([Note(1, (START_S + 20) * NS, None, None, "", 0)])
+    drawn(panel).show_rows([Note(1, (START_S + 20) * NS, None, None, "", 0)], ())
     assert any(marker.is_note for marker in drawn(panel).drawn[0].style.markers)
     values = "node2: 4 ms node3: 2 ms"
-    for second, text in (20, "Bookmark"), (25, values), (70, "No data"), (95, values):
+    for second, text in (20, f"Bookmark {values}"), (25, values), (70, "No data"), (95, values):
         assert tip(panel, place(panel, START_S + second)) == text
     assert tip(panel, QPoint(20, 5)) == ""
-
-
-def test_mark_of_an_incident_names_it_and_leads_to_its_event(panel: GraphsPanel, live: FakeCluster) -> None:
-    elect(live)
-    go_on(live, 15, leader="node2", term=5, nodes=("node2", "node3"))
-    panel.redraw()
-    mark, marker = drawn(panel).marks[-1]
-    at, activated = place(panel, marker.at_ns / NS), QSignalSpy(panel.event_activated)
-    assert " ".join(mark.incident.text().split()) in " ".join(tip(panel, at).split())
-    user.click(panel, at)
-    assert [activated.at(number) for number in range(activated.count())] == [[mark.number]]

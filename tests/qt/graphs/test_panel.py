@@ -4,12 +4,10 @@ import dataclasses
 import errno
 import subprocess
 import sys
-from itertools import count
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
-import msgspec
 import pytest
 from PySide6.QtCore import QPoint, QSettings
 from PySide6.QtGui import QGuiApplication
@@ -19,7 +17,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus
+from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.overview import graph_overview
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import TimeScale
@@ -193,24 +191,13 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel.close_files()
 
 
-def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_open_follower_keeps_the_graphs_and_has_only_its_lines(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 20)
-    show(view, live.monitor)
-    item = drawn(panel).lanes_px
-    panel.resize(1_500, panel.height())
-    assert drawn(panel).lanes_px == 3 * item
-    assert [lane.node for lane in drawn(panel).lanes.lanes] == ["node1", "node2", "node3"]
-
-
-def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
-    run(live, 20)
-    show(view, live.monitor)
-    view.open_node("node2")
-    assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
-    assert [graph.definition.title for graph in drawn(panel).graphs] == ["Latency p99", "Lag"]
-    assert {name for _at_s, name, _value in samples(panel, "lag")} == {"node2"}
-    view.open_node("node1")  # the leader
-    assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
+    show(panel.view, live.monitor)
+    for node, lines in ("node2", {"node2"}), ("node1", {"node2", "node3"}), ("unknown", {"node2", "node3"}):
+        panel.view.open_node(node)
+        assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
+        assert {name for _at_s, name, _value in samples(panel)} == lines
 
 
 # --- Actions ----------------------------------------------------------------------------------------------------------
@@ -253,17 +240,6 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
     show(view, FakeCluster().monitor)
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
-
-
-def test_graph_of_an_open_node_has_a_menu(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
-) -> None:
-    run(live, 20)
-    show(view, live.monitor)
-    view.open_node("node2")
-    texts = [action.text() for action in actions.menu(graph(panel, "lag")).actions()]
-    assert "Copy as data" in texts
-    assert "Move up" not in texts, "the graphs of a node are not selected"
 
 
 def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
@@ -440,16 +416,6 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     await fake.monitor.close_recording()
 
 
-async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
-    panel: GraphsPanel, view: ViewContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    fake = await no_quorum(tmp_path)
-    clock = count(fake.now_ns)
-    monkeypatch.setattr(fake.monitor, "now_ns", lambda: next(clock))
-    show(view, fake.monitor)
-    assert {marker.colour.name() for _mark, marker in drawn(panel).marks} == {DARK.critical.name()}
-
-
 async def test_etcd_shows_its_disks_in_place_of_the_latency(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
@@ -462,28 +428,11 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     )
 
 
-async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
-    panel: GraphsPanel, view: ViewContext, tmp_path: Path
-) -> None:
-    show(view, (await pictures.slow_disk(tmp_path)).monitor)
-    incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
-    other = next(node for node in view.state.members if node != incident.node)
-    about_other = msgspec.structs.replace(incident, faults=(msgspec.structs.replace(incident.main, node=other),))
-    panel.show_incident(IncidentFocus(about_other, drawn(panel).visible_ns(), ("wal_fsync", "commit_rate")))
-    panel.zoom_to(*panel.visible_ns())
-    assert drawn(panel).graphs[0].reading.line == other
-    panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), ("commit_rate",)))
-    assert panel.shown.keys == ["commit_rate"]
-
-
-async def test_incident_shows_its_graphs_with_their_extremes(
-    panel: GraphsPanel, view: ViewContext, tmp_path: Path
-) -> None:
+async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await pictures.slow_disk(tmp_path)
     show(view, fake.monitor)
-    incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
-    keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
-    panel.show_incident(IncidentFocus(incident, (incident.since_ns, fake.now_ns), keys, (incident.since_ns,)))
+    incident = next(incident for incident in view.state.open_incidents if incident.cause == "slow_disk")
+    drawn(panel).shown.choose(["wal_fsync", "late_heartbeats", "commit_rate"])
     panel.zoom_to(*panel.visible_ns())
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
     disk, commits = drawn(panel).graphs
@@ -495,14 +444,10 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
     assert {"log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
-    assert [lane and lane.node for lane in drawn(panel).lane_rows] == sorted(view.state.members)
     assert not panel.grab().isNull()
     panel.range.reset()
     drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
-    panel.shown.toggle("lag")
-    panel.show_incident(None)
-    assert (panel.shown.keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
 
 
 def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
@@ -520,7 +465,7 @@ def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Fake
     run(live, 10)
     show(view, live.monitor)
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
-    assert [legend.area.height() for legend in drawn(panel).drawn] == [238]
+    assert [legend.area.height() for legend in drawn(panel).drawn] == [234]
 
 
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
@@ -606,13 +551,9 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
     for key in ("lag", "latency"):
         drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
-    focus = IncidentFocus(
-        incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), panel.visible_ns(), ("latency",)
-    )
-    for expected in (None, "node2"):  # the second call only updates the incident
-        graph(panel).isolated = "node2"
-        panel.show_incident(focus)
-        assert graph(panel).isolated == expected
+    graph(panel).isolated = "node2"
+    panel.view.navigator.open_incident(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns))
+    assert graph(panel).isolated is None
 
 
 async def test_gauge_has_each_value_once_at_the_time_of_its_message(

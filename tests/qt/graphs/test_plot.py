@@ -2,13 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import pairwise
 
 import numpy as np
 import pyqtgraph as pg
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from PySide6.QtCore import QSize
 from PySide6.QtGui import QImage
 
@@ -26,7 +23,7 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph, spread
+from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
@@ -142,19 +139,11 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
 
 
 @pytest.mark.parametrize("is_proved", [False, True])
-def test_only_what_is_proved_is_red(is_proved: bool) -> None:
+def test_outage_is_red_if_it_is_proved_and_never_hatched(is_proved: bool) -> None:
     picture = picture_of(plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved))
     colours = [picture.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
     assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_proved
-    assert any(picture.pixelColor(x, 60) != DARK.background for x in range(605, 635))
-
-
-@given(st.lists(st.floats(-20, 120), max_size=7))
-def test_spread_marks_are_apart_and_within_their_room(wanted: list[float]) -> None:
-    places = spread(sorted(wanted), 16, 0, 100)
-    assert len(places) == len(wanted)
-    assert all(0 <= place <= 100.001 for place in places)
-    assert all(below - above >= 15.999 for above, below in pairwise(places))
+    assert len({picture.pixelColor(x, 70).name() for x in range(605, 635)}) == 1
 
 
 def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
@@ -176,18 +165,18 @@ def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pyte
 
 def test_grid_markers_and_shaded_times_are_at_their_pixels() -> None:
     marker, off = (
-        Marker((START_S + 220) * NS, DARK.accent),
+        Marker((START_S + 220) * NS, ""),
         Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS),
     )
     plot = plot_of(np.linspace(-4, 4, 1_000), outages=[(200, 40), (500, 1)], markers=[marker], off=(off,))
     picture = picture_of(plot)
     pixels = row(picture, 20)[100:]
-    assert filled(pixels, DARK.accent) == [220, 221]
+    assert filled(pixels, DARK.mark) == [220, 221]
     assert filled(pixels, DARK.no_leader_certain, 1) == pytest.approx([200, 240, 500, 503], abs=1)
     assert filled(pixels, DARK.surface, 60) == pytest.approx([800, 1_000], abs=1)
-    assert marked(column(picture, 310)[:116]) == pytest.approx([8, 108], abs=1)
+    assert marked(column(picture, 310)[:116]) == pytest.approx([6, 110], abs=1)
     grid = filled(column(picture, 200), DARK.hairline)
-    assert [grid[0], grid[-1]] == pytest.approx([8, 108], abs=1)
+    assert [grid[0], grid[-1]] == pytest.approx([6, 110], abs=1)
     stack = _STACKS[-1]
     assert stack.box.geometry().getCoords() == (100, 0, 1_100, 116)
     for axis in (plot.left, stack.axis):

@@ -51,19 +51,18 @@ def test_range_follows_the_present_until_the_view_is_paused(
 def test_peak_is_not_shown_beside_a_higher_usual_value(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster
 ) -> None:
-    run(live, 20)
-    run(live, 30, p99_ms=3.0)
+    run(live, 40)
+    run(live, 15, p99_ms=3.0)
     show(view, live.monitor)
-    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S + 25, START_S + 40)))
+    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S + 45, START_S + 50)))
     assert reading(panel) == ("3 ms", "no rise")
 
 
-def test_value_of_the_studied_time_is_not_called_usual(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster
-) -> None:
+def test_value_during_a_fault_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     show(view, live.monitor)
-    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S - 60, START_S + 30)))
+    fault_s = START_S - 60, START_S + 30
+    graph(panel).update(drawn(panel).data._replace(focus_s=fault_s, unusual=[fault_s]))
     assert reading(panel) == ("4 ms", "")
 
 
@@ -97,7 +96,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     user.point(panel.labels.tables[0])
-    assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
+    assert reading(panel) == ("4 ms", "usually 4 ms")
     user.double_click(panel, QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)

@@ -148,11 +148,14 @@ def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
 ) -> None:
     show(view, Ring(names=tuple(letter * 60 for letter in "abc")).fake.monitor)
     counts = []
-    for width in (*range(1_600, 850, -50), 300):
+    for width in (*range(1_600, 850, -50), 500):
         nodes.resize(width, 300)
         counts.append(len(texts_on(nodes.cards["b" * 60])))
     assert counts == sorted(counts, reverse=True)
-    assert (counts[0], counts[-1]) == (2 + 2 * 6, 2)
+    assert counts[0] == 2 + 2 * 6 > counts[-1]
+    show(view, Ring(names=tuple("abcdefghijk")).fake.monitor)
+    nodes.resize(900, 300)
+    assert texts_on(nodes.cards["b"]) == ["b", "Follower"], "three rows have only titles"
     show(view, live.monitor)
     nodes.refresh()
     assert [card.card.node for card in nodes.findChildren(NodeCard) if card.isVisible()] == ["node1", "node2", "node3"]

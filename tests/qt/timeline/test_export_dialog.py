@@ -6,6 +6,7 @@ import os
 import random
 import sys
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import pytest_asyncio
@@ -29,13 +30,14 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.filter_text import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
+from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.core.timeline.streams import played
 from tests.qt import user
-from tests.support.fakes import show, strict_tasks
+from tests.support.fakes import FakeCluster, show, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
 from tests.support.systems import posix_files
 from tests.support.waiting import until
@@ -416,3 +418,21 @@ def test_markdown_has_no_link_from_a_server(qtbot: QtBot, text: str) -> None:
     view.setMarkdown(TABLE_HEAD + markdown_line(row, None))
     assert "href" not in view.toHtml()
     assert row.text in view.toPlainText()
+
+
+async def test_markdown_has_the_promised_rows_and_all_steps_share_one_timeline(
+    qtbot: QtBot, live: FakeCluster, tmp_path: Path
+) -> None:
+    for number in range(24):
+        live.now_s += 0.1
+        live.frame("node1", "error", {"error": f"fault {number % 12}"})
+    with mock.patch("helios_desktop.core.export.event_source.Timeline", wraps=Timeline) as built:
+        dialog = dialog_of(qtbot, live.monitor, Query(frozenset({RowKind.ERRORS})))
+        await settled()
+        assert dialog.size_note.text().startswith("24 rows")
+        user.click(dialog.formats.buttons[Format.MARKDOWN])
+        await settled()
+        assert (dialog.counts[0].text(), dialog.size_note.text().partition(",")[0]) == ("24 ungrouped", "12 rows")
+        await save(dialog, tmp_path / "rows.md")
+    assert (tmp_path / "rows.md").read_text("utf-8").count("fault ") == 12
+    assert built.call_count == 1

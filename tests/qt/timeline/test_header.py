@@ -150,7 +150,7 @@ def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: Timeli
 def test_new_incidents_are_counted_on_a_button(header: TimelineHeader) -> None:
     button = header.unseen_button
     header.show_new_incidents(3)
-    assert (header.new_incidents, button.isVisible(), button.text()) == (3, True, "3 new")
+    assert (button.isVisible(), button.text()) == (True, "3 new")
     assert "3 new incidents" in button.toolTip()
     header.show_new_incidents(0)
     assert not button.isVisible()

@@ -108,15 +108,15 @@ async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(dri
     rows.scrollToBottom()
     assert not driver.panel.is_loading
     for top, newest in ((2 * STEP + 20, 3 * STEP + 20), (3 * STEP + 20, last)):
-        assert rows.newer.text() == "Newest rows"
+        assert driver.header.newer.text() == "Newest"
         rows.scrollToTop()
         assert await driver.listed() == down(newest, 0)
         assert await driver.is_centred(top)
-    assert rows.newer.isHidden()
+    assert driver.header.newer.isHidden()
     await driver.errors([last + 1])
-    assert (await driver.listed(), rows.newer.text()) == (down(last, 0), "1 new")
+    assert (await driver.listed(), driver.header.newer.text()) == (down(last, 0), "1 new")
     rows.scrollToTop()
-    await until(rows.newer.isHidden)
+    await until(driver.header.newer.isHidden)
     before = await driver.listed()
     await driver.errors([last + 2])
     assert await driver.listed() == down(last + 2, before[-1])
@@ -134,8 +134,8 @@ async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDr
     driver.view.navigator.pause()
     for numbers, text in (([STEP], "1 new"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ new")):
         await driver.errors(numbers)
-        assert (await driver.listed(), driver.rows.newer.text()) == (down(STEP - 1, 0), text)
-    user.click(driver.rows.newer)
+        assert (await driver.listed(), driver.header.newer.text()) == (down(STEP - 1, 0), text)
+    user.click(driver.header.newer)
     assert await driver.listed() == down(2 * STEP, STEP + 1)
 
 
@@ -148,7 +148,7 @@ async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: P
     driver.header.chips.choose(RowKind.ERRORS, RowKind.PERIODIC)
     await driver.errors([2])
     assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
-    user.click(driver.rows.newer)
+    user.click(driver.header.newer)
     await driver.errors([3])
     assert (await driver.listed(), driver.selected) == ([3, 2, 1, 0], [])
 

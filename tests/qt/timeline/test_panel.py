@@ -181,7 +181,7 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
     go_on(past.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
     await past.errors(["disk full"])
     past.click("disk full")
-    side, rows = past.window.panels.side, list(past.panel.page.rows)
+    side, rows = past.window.panels.side, [line.row for line in past.panel.model.lines]
     assert "During" in past.window.panels.inspector.text.plain_text
     for row in rows[1:]:
         user.press(past.rows, "Down")
@@ -217,25 +217,11 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     driver.rows.verticalScrollBar().setValue(20)
     before = driver.texts
     await driver.errors(faults(range(50, 87)))
-    assert (driver.texts, driver.rows.newer.text(), driver.window.view.is_present) == (before, "37 new", True)
-    user.click(driver.rows.newer)
+    assert (driver.texts, driver.header.newer.text(), driver.window.view.is_present) == (before, "37 new", True)
+    user.click(driver.header.newer)
     await driver.settle()
     assert "fault 86." in driver.rows.indexAt(QPoint()).data()
-    assert driver.rows.newer.isHidden()
-
-
-async def test_count_of_new_rows_does_not_cover_the_selected_row(driver: WindowDriver) -> None:
-    rows = driver.rows
-    await driver.errors(faults(range(50)))
-    driver.click("fault 20.")
-    await driver.errors(faults(range(50, 53)))
-    for _step in range(12):  # to the top of the view, and beyond
-        user.press(rows, "Up")
-        await driver.settle()
-        rows.viewport().repaint()
-        assert rows.newer.isVisible()
-        assert not rows.newer.geometry().intersects(rows.visualRect(rows.currentIndex()))
-    assert rows.indexAt(QPoint()) == rows.currentIndex()
+    assert driver.header.newer.isHidden()
 
 
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:

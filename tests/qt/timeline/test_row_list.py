@@ -178,19 +178,15 @@ def test_pointer_and_graphs_mark_the_time_of_a_row_in_view(driver: ListDriver) -
     assert times[-2:] == [row(80).at_ns, None]
 
 
-def test_buttons_lead_to_the_rows_that_scrolling_cannot_reach(driver: ListDriver) -> None:
+def test_button_leads_to_the_rows_that_scrolling_cannot_reach(driver: ListDriver) -> None:
     rows = driver.rows
-    assert (rows.newer.isVisible(), rows.older.isVisible()) == (False, False)
+    assert not rows.older.isVisible()
     for count, has_older, is_offered in ((20, True, False), (2, False, False), (2, True, True)):
         driver.show(range(count))
-        rows.show_others("3 new", has_older=has_older)
+        rows.offer_older(has_older=has_older)
         assert rows.older.isVisible() is is_offered
-    for button, line in ((rows.newer, 0), (rows.older, 4)):
-        assert (button.y(), button.height()) == (line * driver.row_px, driver.row_px)
-        assert button.geometry().center().x() == pytest.approx(WIDTH / 2, abs=2)
-    user.click(rows.viewport(), driver.at(0))
-    rows.viewport().grab()
-    assert rows.newer.y() == driver.row_px
+    assert (rows.older.y(), rows.older.height()) == (4 * driver.row_px, driver.row_px)
+    assert rows.older.geometry().center().x() == pytest.approx(WIDTH / 2, abs=2)
 
 
 def test_rows_that_differ_look_different(driver: ListDriver) -> None:

@@ -3,21 +3,22 @@
 from pathlib import Path
 
 import pytest
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
+from tests.qt.graphs.sheet import column
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.two_clusters import name
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
-from tests.support.fakes import FakeHost
+from tests.support.fakes import FakeCluster, FakeHost
 from tests.support.recordings import open_recorder
-
-pytestmark = pytest.mark.slow
 
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:
@@ -29,6 +30,7 @@ async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> O
     return name(host.open(made.fake), "bank")
 
 
+@pytest.mark.slow
 async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, host: FakeHost) -> None:
     await degraded(host)
     choose_action(window.commands["clusters.all"])
@@ -43,6 +45,7 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
     assert (prod.name, prod.headline.text) == ("shop-prod", "Healthy")
 
 
+@pytest.mark.slow
 async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeHost) -> None:
     choose_action(window.commands["clusters.all"])
     second = host.opened[1]
@@ -52,12 +55,14 @@ async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeH
     assert window.panels.header.isVisible()
 
 
+@pytest.mark.slow
 async def test_same_command_leads_back(window: MainWindow) -> None:
     choose_action(window.commands["clusters.all"])
     choose_action(window.commands["clusters.all"])
     assert window.pages.currentWidget() is window.panels
 
 
+@pytest.mark.slow
 async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
@@ -74,6 +79,7 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
     await monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost) -> None:
     choose_action(window.commands["clusters.all"])
     host.opened = host.opened[:1]
@@ -81,6 +87,7 @@ async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost)
     assert [card.summary.name for card in window.all_clusters.cards.values()] == ["shop-prod"]
 
 
+@pytest.mark.slow
 async def test_ctrl_p_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
     choose_action(window.commands["clusters.all"])
     press(window, "Ctrl+P")
@@ -89,6 +96,7 @@ async def test_ctrl_p_does_not_pause_a_cluster_behind_the_page_with_all_clusters
 
 
 @pytest.mark.parametrize(("environment", "is_filled"), [("prod", True), ("PRD", True), ("LIVE", True), ("DEV", False)])
+@pytest.mark.slow
 async def test_production_label_is_filled_on_a_card(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool
 ) -> None:
@@ -97,3 +105,29 @@ async def test_production_label_is_filled_on_a_card(
     window.all_clusters.refresh()
     picture = window.all_clusters.cards[host.opened[0]].badge.grab().toImage()
     assert (picture.pixelColor(3, picture.height() // 2) == DARK.mark) is is_filled
+
+
+async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow, host: FakeHost) -> None:
+    dead, single = FakeCluster(), FakeCluster()
+    dead.go_live()
+    for node in ("node1", "node2", "node3"):
+        dead.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    dead.wait(30)
+    single.phase("node2", Phase.LIVE)
+    single.status("node2")
+    single.tick()
+    assert single.monitor.state.health.is_partial
+    clusters = name(host.open(dead), "dead"), name(host.open(single), "single")
+    click(window.panels.header.cluster)
+    menu = QApplication.activePopupWidget()
+    assert menu is not None
+    icons = {entry.text().partition("\t")[0]: entry.icon().pixmap(32).toImage() for entry in menu.actions()}
+    assert [DARK.warning in column(icons[title], icons[title].width() // 2) for title in ("dead", "single")] == [
+        True,
+        False,
+    ]
+    press(menu, "Esc")
+    choose_action(window.commands["clusters.all"])
+    cards = window.all_clusters.cards
+    assert [cards[opened].property("health") for opened in clusters] == [Health.DEGRADED, Health.HEALTHY]
+    assert next(iter(cards)) is clusters[0]

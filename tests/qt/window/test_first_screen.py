@@ -1,7 +1,7 @@
 """What a user sees and hears: nothing is cut, the latency has the room, and a recording says what happened."""
 
 from collections.abc import Iterator
-from itertools import combinations
+from itertools import combinations, product
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -75,9 +75,18 @@ def cluster_of(count: int, commit: int) -> FakeCluster:
 async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: int) -> None:
     panels = window.panels
     show(window.view, cluster_of(count, 9_876_543_210).monitor)
-    for width, node in ((width, node) for width in (1_024, 1_280, 1_920) for node in (None, "node1")):
-        window.resize(width, 900)
-        window.view.open_node(node)
+    steps = {
+        "present": lambda: user.press(window, "Esc"),
+        "node": lambda: user.click(panels.nodes.cards["node1"]),
+        "why": lambda: user.choose_action(window.commands["verdict.why"]),
+        "selected time": lambda: user.click(panels.header.pause),
+    }
+    for size, step in product(((1_024, 900), (1_280, 900), (1_366, 700), (1_920, 900), (2_560, 1_440)), steps):
+        window.resize(*size)
+        steps[step]()
+        if step == "selected time":
+            await arrived(window)
+        assert panels.side.isHidden() is (step == "present")
         settle(window)
         parts = (
             *panels.nodes.cards.values(),
@@ -85,7 +94,7 @@ async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: in
             panels.timeline.header,
             panels.header,
         )
-        assert [flaw for part in parts for flaw in flaws(part)] == [], (width, node)
+        assert [flaw for part in parts for flaw in flaws(part)] == [], (size, step)
     user.click(panels.header.subscriptions)
     assert list(flaws(panels.header.subscriptions.popover)) == []
     user.press(panels.header.subscriptions.popover, "Esc")

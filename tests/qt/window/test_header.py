@@ -123,7 +123,7 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
         heights.add(header.height())
     live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     header.refresh()
-    assert heights | {header.height()} == {108}
+    assert heights | {header.height()} == {100}
 
 
 @pytest.mark.parametrize("width", [640, 700, 800])
@@ -202,7 +202,7 @@ def test_headline_drops_the_domain_that_all_members_share() -> None:
     names = [f"ip-10-0-{number}.eu-west-1.compute.internal" for number in (1, 2)]
     state = ClusterState(members={name: ListedMember(name) for name in names})
     health = ClusterHealth(headline=f"{names[0]} is stopped", detail=f"Writes work on {names[1]}.")
-    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is stopped", "", "Writes work on ip-10-0-2.")
+    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is stopped", "", "Writes work on ip-10-0-2.", "")
 
 
 async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
@@ -225,5 +225,5 @@ def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     show(view, live.monitor)
     header.resize(1300, header.height())
     title = header.heading.title
-    assert (title.font().pixelSize(), header.height()) == (42, 162)
+    assert (title.font().pixelSize(), header.height()) == (42, 150)
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text

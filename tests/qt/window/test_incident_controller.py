@@ -13,10 +13,10 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
-from tests.qt.graphs.driver import drawn
+from tests.qt.graphs.driver import drawn, place, tip
 from tests.qt.simulated import SimulatedFake
-from tests.qt.user import choose_action, click, press
-from tests.qt.window.steps import arrived
+from tests.qt.user import choose_action, click, click_link, links, press
+from tests.qt.window.steps import arrived, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
@@ -79,8 +79,7 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
     length_ns = until_ns - since_ns
     first_ns = max(START_S * NS, since_ns - length_ns)
     assert panels.charts.scale.span_ns == pytest.approx(until_ns + length_ns - first_ns, rel=0.01)
-    assert panels.charts.shown.keys != ["lag"]
-    assert "latency" in [graph.definition.key for graph in panels.charts.graphs]
+    assert panels.charts.shown.keys == ["lag"]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
     panels.why.copy_text()
     assert QGuiApplication.clipboard().text().startswith(description.title)
@@ -137,7 +136,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert view.is_present
     assert "was partitioned" in panels.why.text.plain_text
     panels.side.close_page()
-    assert (view.description, panels.charts.focus) == (None, None)
+    assert view.description is None
 
     window.view.navigator.open_incident(incident)
     assert (panels.header.headline.text, panels.header.pause.text()) == ("Nothing was recorded", "Go live")
@@ -190,7 +189,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     before = window.view.live
     assert before is not None
     show(window.view, live.monitor)
-    assert (window.view.description, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
+    assert (window.view.description, window.panels.side.isVisible()) == (None, False)
     await before.close_recording()
 
 
@@ -201,7 +200,7 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     await past.fault(Stop(past.leader))
     await past.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
-    assert (timeline.rows.newer.isVisible(), window.view.is_present) == (True, False)
+    assert (timeline.header.newer.isVisible(), window.view.is_present) == (True, False)
 
 
 @pytest.mark.slow
@@ -216,3 +215,35 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
     QApplication.sendPostedEvents()
     assert updated.count() == 1
     assert [item.graph for item in charts.drawn] == charts.graphs
+
+
+async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(window: MainWindow) -> None:
+    made, _incident = await cut_off(None)
+    show(window.view, made.fake.monitor)
+    charts, text = drawn(window.panels.charts), window.panels.why.text
+    choose_action(window.commands["verdict.why"])
+    assert charts.shown.keys == ["latency", "commit_rate"]
+    assert "graph:commit_rate" not in links(text)
+    click_link(text, "graph:lag")
+    assert [graph.definition.key for graph in drawn(charts).graphs] == ["latency", "commit_rate", "lag"]
+    assert "graph:lag" not in links(text)
+
+
+async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWindow) -> None:
+    made, _incident = await cut_off(None)
+    show(window.view, made.fake.monitor)
+    await loaded(window)
+    charts = drawn(window.panels.charts)
+    assert not charts.drawn[0].style.markers
+    choose_action(window.commands["verdict.why"])
+    QApplication.sendPostedEvents()
+    style, plot_y, lane_y = charts.drawn[0].style, round(charts.drawn[0].area.center().y()), charts.lanes_px - 5
+    (bar,), (band,) = style.faults, [band for band in style.bands if band.outage]
+    assert style.markers
+    for at_ns, y, words in (
+        (made.fake.now_ns - NS, lane_y, "is partitioned"),
+        (band.since_ns, plot_y, band.text),
+        *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
+    ):
+        assert " ".join(words.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
+    assert tip(charts, place(charts, bar.since_ns / NS - 3, lane_y)) == ""

@@ -17,6 +17,8 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
+from tests.qt.graphs.driver import drawn
+from tests.qt.user import choose_action
 from tests.support.fakes import FakeCluster, show
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
@@ -36,11 +38,6 @@ def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, 
         assert room - graphs_px(*heights) >= MIN_ROWS * measures.row
     fitted = fit_graphs(room, graphs)
     assert not fitted.graphs or (fitted.graph >= MIN_GRAPH_PX and graphs_px(*fitted) <= room)
-
-
-def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
-    measures = measures_for(1_920)
-    assert 820 - graphs_px(*share_height(820, 2, measures, is_incident=True)) < 8 * measures.row
 
 
 @pytest.mark.slow
@@ -69,7 +66,7 @@ async def test_seven_nodes_leave_five_rows_and_both_graphs(qapp: QApplication, t
 async def test_splitter_can_be_seen(qapp: QApplication) -> None:
     async with staged(qapp, STATES["live"], DARK) as stage:
         handle = stage.window.panels.splitter.handle(1).grab().toImage()
-        assert handle.pixelColor(handle.rect().center()) == DARK.mark
+        assert handle.pixelColor(handle.rect().center()) == DARK.hairline
 
 
 @pytest.mark.slow
@@ -95,3 +92,17 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     await until(lambda: timeline.geometry().right() < graphs.x() and timeline.y() == graphs.y())
     window.resize(1_280, 1_000)
     await until(lambda: timeline.y() > graphs.geometry().bottom())
+
+
+@pytest.mark.parametrize(("height", "counts"), [(800, [0, 3, 0]), (1_080, [3, 0, 3])])
+async def test_lane_per_node_follows_the_height_until_the_user_chooses(
+    watching: MainWindow, height: int, counts: list[int]
+) -> None:
+    watching.resize(1_280, height)
+    charts, action = watching.panels.charts, watching.commands["graphs.lanes"]
+    for count in counts:
+        QApplication.sendPostedEvents()
+        assert len(drawn(charts).node_lanes) == count
+        assert charts.drawn[0].area.top() > (2 + count) * measures_for(1_280).lane
+        choose_action(action)
+        assert action.isChecked() is (count == 0)

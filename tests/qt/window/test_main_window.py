@@ -288,8 +288,8 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     else:
         assert rows.indexAt(QPoint()).data() == first
     if held == "timeline":
-        assert timeline.rows.newer.isVisible()
-        click(timeline.rows.newer)
+        assert timeline.header.newer.isVisible()
+        click(timeline.header.newer)
         await until(lambda: any(row.incident for row in timeline.page.rows))
 
 

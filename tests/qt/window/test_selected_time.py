@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.core.recordings.state_at import members_at
 from helios_desktop.qt import navigator
 from helios_desktop.qt.navigator import LOADING, NOT_RECORDED
 from helios_desktop.qt.style.theme import DARK
@@ -95,7 +95,7 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
         threads.append(threading.current_thread())
         assert threads[-1] is not threading.main_thread()
         may_end.wait(60)
-        return state_at(*arguments)
+        return members_at(*arguments)
 
     monkeypatch.setattr(navigator, "members_at", held)
     shown: list[int] = []
@@ -155,7 +155,7 @@ async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
     await lose_leader(window, minute)
     assert (header.live.text(), header.live.property("health")) == ("Now: node1 does not respond", "degraded")
     assert (seen(window)[0], drawn(window.panels.charts).visible_ns()) == ("The cluster was healthy", visible_ns)
-    click(timeline.rows.newer)
+    click(timeline.header.newer)
     await loaded(window)
     number = next(number for number, line in enumerate(timeline.model.lines) if line.row.fault)
     click_row(timeline.rows, timeline.model.index(number))
