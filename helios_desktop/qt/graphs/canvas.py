@@ -229,7 +229,8 @@ class GraphCanvas(QWidget):
         texts |= {f"from {names.of(line.sender)}" for line in lines if line.sender}
         widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
-        return max(measures.names, min(needed, round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX))
+        least = max(measures.names, needed - max(0, round(widest - measure_text("node10", px))))
+        return max(least, min(needed, round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX))
 
     # Data
 
