@@ -207,3 +207,10 @@ def test_each_fault_has_a_named_bar_from_its_beginning_to_its_end(qapp: QApplica
     picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
     assert [(round(text.left), text.words) for text in texts] == [(106, "a stopped"), (706, "slow")]
     assert [filled(row(picture, LINE_Y), fill) for fill in (DARK.critical, DARK.warning)] == [[100, 103], [700, WIDTH]]
+
+
+def test_long_fault_keeps_its_name_right_after_a_short_one(qapp: QApplication) -> None:
+    bars = [FaultBar(100 * NS, 101 * NS, "no writes", True, ()), FaultBar(110 * NS, None, "a slow disk", False, ())]
+    lanes = lanes_in(ClusterState())
+    _picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
+    assert [text.words for text in texts] == ["no writes", "a slow disk"]
