@@ -15,7 +15,7 @@ from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.short_names import ShortNames, short_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
@@ -198,8 +198,8 @@ class ViewContext(QObject):
         return _EMPTY_STATE if (source := self.source) is None else source.state
 
     @property
-    def end_ns(self) -> int:
-        """The present, or the end of a recording, in epoch nanoseconds; 0 without a source."""
+    def end_ns(self) -> EpochNs:
+        """The present, or the end of a recording; 0 without a source."""
         return self.replay.last_ns if self.replay else self.live.now_ns() if self.live else 0
 
     @property
@@ -241,13 +241,13 @@ class ViewContext(QObject):
             monitor.subscribe(monitor.topics.union(topics) if is_on else monitor.topics.difference(topics))
 
     @property
-    def now_ns(self) -> int:
-        """The time for which `state` is drawn, in epoch nanoseconds; 0 without a source."""
+    def now_ns(self) -> EpochNs:
+        """The time for which `state` is drawn; 0 without a source."""
         return self.navigator.selected_ns or (0 if self.source is None else self.source.now_ns())
 
     @property
-    def present_ns(self) -> int:
-        """The current time in epoch nanoseconds, also beside a recording. A live monitor's clock is preferred."""
+    def present_ns(self) -> EpochNs:
+        """The current time, also beside a recording. A live monitor's clock is preferred."""
         return time.time_ns() if self.live is None else self.live.now_ns()
 
     @property

@@ -18,6 +18,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import ServerError
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_gateway.accounts.accounts import Accounts
@@ -225,7 +226,7 @@ class GatewayOptions:
         limits: The periods of messages, and the limits on clients.
         lifetimes: How long tokens and signing keys are valid.
         tls: The server's context; None serves unencrypted HTTP.
-        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        now_ns: Returns the wall-clock time.
     """
 
     accounts: Accounts = field(repr=False)
@@ -236,7 +237,7 @@ class GatewayOptions:
     limits: Limits = field(default_factory=Limits)
     lifetimes: TokenLifetimes = field(default_factory=TokenLifetimes)
     tls: ssl.SSLContext | None = field(default=None, repr=False)
-    now_ns: Callable[[], int] = time.time_ns
+    now_ns: Callable[[], EpochNs] = time.time_ns
 
 
 class SourceError(Exception):

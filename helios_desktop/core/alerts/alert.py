@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.timestamps import EpochNs
 
 AlertKey = tuple[AlertKind, str]
 """Kind and subject."""
@@ -34,7 +35,7 @@ class Condition(Struct, frozen=True, gc=False):
             only one.
         text: One or two sentences.
         severity: With NOTICE, an active alert continues, but no new alert begins.
-        since_ns: When the condition began, since the Unix epoch; None if unknown.
+        since_ns: When the condition began; None if unknown.
         nodes: The members that `text` is about.
         due: The troubles that have lasted long enough for a notification.
         named: All troubles that a notification would mention now, including `due`.
@@ -44,7 +45,7 @@ class Condition(Struct, frozen=True, gc=False):
     subject: str
     text: str
     severity: Severity
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     nodes: tuple[str, ...] = ()
     due: frozenset[Trouble] = frozenset()
     named: frozenset[Trouble] = frozenset()
@@ -57,8 +58,6 @@ class Condition(Struct, frozen=True, gc=False):
 
 class Alert(Struct, frozen=True, gc=False):
     """A condition that lasted long enough to be reported. A cluster has one active alert per key at most.
-
-    Times are nanoseconds since the Unix epoch.
 
     Attributes:
         number: Rises with each alert of the cluster.
@@ -79,9 +78,9 @@ class Alert(Struct, frozen=True, gc=False):
     subject: str
     text: str
     severity: Severity
-    since_ns: int
-    after_ns: int
-    until_ns: int | None = None
+    since_ns: EpochNs
+    after_ns: EpochNs
+    until_ns: EpochNs | None = None
     times: int = 1
     nodes: tuple[str, ...] = ()
     troubles: frozenset[Trouble] = frozenset()

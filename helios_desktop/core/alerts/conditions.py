@@ -24,7 +24,7 @@ from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
 
@@ -33,11 +33,11 @@ class EndedCondition(Struct, frozen=True, gc=False):
 
     Attributes:
         text: The final description, for the resolved alert.
-        until_ns: When the condition ended, since the Unix epoch.
+        until_ns: When the condition ended.
     """
 
     text: str
-    until_ns: int
+    until_ns: EpochNs
 
 
 class ConditionReport(Struct, frozen=True, gc=False):
@@ -210,7 +210,7 @@ _RESOLVE_DELAYS_S: Final = (3, 12, 60)
 class Alerts(Struct, frozen=True, gc=False):
     """The alerts of one cluster, as of the last check.
 
-    The mappings are keyed by kind and subject. Times are nanoseconds since the Unix epoch.
+    The mappings are keyed by kind and subject.
 
     Attributes:
         checked_ns: The time of the last check; 0 before the first.
@@ -222,22 +222,22 @@ class Alerts(Struct, frozen=True, gc=False):
         present: The names of the troubles that were found, however briefly.
     """
 
-    checked_ns: int = 0
+    checked_ns: EpochNs = 0
     active: Mapping[AlertKey, Alert] = MappingProxyType({})
     resolved: tuple[Alert, ...] = ()
-    pending: Mapping[AlertKey, int] = MappingProxyType({})
-    cleared: Mapping[AlertKey, int] = MappingProxyType({})
+    pending: Mapping[AlertKey, EpochNs] = MappingProxyType({})
+    cleared: Mapping[AlertKey, EpochNs] = MappingProxyType({})
     last_number: int = 0
     present: frozenset[str] = frozenset()
 
 
-def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
+def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
     """Begin, update and resolve alerts. An alert neither begins nor ends while its condition is unknown.
 
     Args:
         alerts: The result of the previous check; `Alerts()` for the first.
         found: The current conditions, from `find_conditions`.
-        now_ns: The time of this check, since the Unix epoch. Checks should be about a second apart.
+        now_ns: The time of this check. Checks should be about a second apart.
 
     Returns:
         The alerts to pass to the next check, and the alerts that began, got worse or were resolved with this check.

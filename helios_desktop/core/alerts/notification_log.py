@@ -14,7 +14,7 @@ from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import shifted
 
 MAX_ENTRIES: Final = 1_000
@@ -136,7 +136,7 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
     return replace(entry, active=replace(notification, nodes=frozenset(alert.nodes), troubles=troubles))
 
 
-def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[str] = frozenset()) -> SentAlert:
+def continued(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozenset[str] = frozenset()) -> SentAlert:
     """Return the updated notification log entry of an alert that is still active.
 
     Another notification becomes due if the severity has risen, it is time for a reminder, or `troubles` has
@@ -145,8 +145,7 @@ def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[s
     Args:
         entry: The alert's entry so far.
         alert: The alert as of this check.
-        now_ns: The time of the check, since the Unix epoch. Alerts about the monitor itself get a reminder
-            every `REPEAT_NS`.
+        now_ns: The time of the check. Alerts about the monitor itself get a reminder every `REPEAT_NS`.
         troubles: The names of the alert's separate problems, such as "outage 2", from
             `SentAlert.announcement`.
     """
@@ -191,13 +190,13 @@ def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
     return replace(entry, end_number=min(1 + max(other.end_number for other in log.values()), _MAX_COUNT))
 
 
-def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = True) -> SentAlert:
+def ended(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_seen: bool = True) -> SentAlert:
     """Return the entry with the notification of the alert's end.
 
     Args:
         entry: The entry of the active alert.
         text: The alert's final sentence, without the cluster's name, such as "n1 was stopped for 20 s."
-        until_ns: When the condition ended, since the Unix epoch. A time before its start is raised to the start.
+        until_ns: When the condition ended. A time before its start is raised to the start.
         is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
     """
     until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Span
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
 """Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
@@ -37,13 +37,13 @@ class Urgency(NamedTuple):
     named: frozenset[Trouble]
 
 
-def find_urgency(incident: Incident, now_ns: int) -> Urgency:
+def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
     """Return the troubles of an incident that call for a notification, and their severity.
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last tick, since the Unix epoch. A trouble counts only if its rule fired at that
-            tick, except for past outages that were not announced.
+        now_ns: The exact time of the last tick. A trouble counts only if its rule fired at that tick, except for past
+            outages that were not announced.
     """
     troubles = _troubles(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S

@@ -16,6 +16,7 @@ from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, N
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import MONITOR, Kind, Observation
+from helios_desktop.core.model.timestamps import EpochNs
 
 _SOURCE: Final = "last run"
 
@@ -46,10 +47,8 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
     return replace(seen, leader=last.leader, term=last.term, commit_index=_commit_index(state))
 
 
-def first_tick(at_ns: int, seen: LastSeen) -> Observation:
+def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
     """Return a tick at `at_ns` that carries `seen`, the result of `last_seen_in` for the previous run.
-
-    `at_ns` is in nanoseconds since the Unix epoch.
 
     Fold this tick first in a new run, so that the changes between the two runs become events.
     """

@@ -17,7 +17,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural, sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.net.failures import explain
 
 _JOINING_NS: Final = 2 * NS
@@ -125,11 +125,11 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
     return health.level is not Health.HEALTHY and all((fault.cause, fault.node) in named for fault in incident.faults)
 
 
-def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
+def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
     """Return when the fault in the headline began, so that the headline and the incident show the same duration.
 
     Returns:
-        Nanoseconds since the Unix epoch. Without such a fault, `health.since_ns`. None if `health.is_partial`.
+        Without such a fault, `health.since_ns`. None if `health.is_partial`.
     """
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched

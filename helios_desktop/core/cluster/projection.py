@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import EpochNs
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
 StoredEvents = tuple[Event, ...] | None
@@ -82,11 +83,11 @@ class ClusterProjection:
         return RecordedObservation(observation, events, self.log.extend(events))
 
 
-def blank_projection(now_ns: int, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:
+def blank_projection(now_ns: EpochNs, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:
     """Return the projection of a cluster about which nothing is known yet.
 
     Args:
-        now_ns: The time of the initial state, since the Unix epoch.
+        now_ns: The time of the initial state.
         first_event: The number that the first event gets.
         max_events: The capacity of the event log.
     """

@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
@@ -45,7 +45,7 @@ NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 
 
 class TopicState(Struct, frozen=True, gc=False):
-    """One subscription of an observer. Times are nanoseconds since the Unix epoch.
+    """One subscription of an observer.
 
     Attributes:
         requested: Whether our last `subscribe` included the topic. A client that never subscribed gets all topics.
@@ -58,30 +58,30 @@ class TopicState(Struct, frozen=True, gc=False):
     """
 
     requested: bool = True
-    requested_ns: int | None = None
-    resumed_ns: int = 0
+    requested_ns: EpochNs | None = None
+    resumed_ns: EpochNs = 0
     is_confirmed: bool = False
     count: int = 0
     rate_hz: float = 0.0
-    last_seen_ns: int | None = None
+    last_seen_ns: EpochNs | None = None
 
 
 class RateSample(Struct, frozen=True, gc=False):
     """The cumulative message counts of one server at a tick, from which rates are computed.
 
     Attributes:
-        at_ns: The time of the tick, since the Unix epoch.
+        at_ns: The time of the tick.
         counts: One count per topic, in the order of `Topic`.
     """
 
-    at_ns: int
+    at_ns: EpochNs
     counts: tuple[int, ...]
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a counter at `at_ns` (since the Unix epoch), from which its next rate is computed."""
+    """The value of a counter at `at_ns`, from which its next rate is computed."""
 
-    at_ns: int
+    at_ns: EpochNs
     value: int | float
 
 
@@ -115,7 +115,7 @@ class MessageCounters(Struct, frozen=True, gc=False):
 
 
 class ConnectionState(Struct, frozen=True, gc=False):
-    """The monitor's connection to one server. Times are nanoseconds since the Unix epoch.
+    """The monitor's connection to one server.
 
     The fields from `phase` to `token_expires_at_ns` are those of the `ConnectionChange` in `changed`.
 
@@ -129,19 +129,19 @@ class ConnectionState(Struct, frozen=True, gc=False):
     diagnosis: Diagnosis = Diagnosis.NONE
     detail: str = ""
     attempt: int = 0
-    retry_at_ns: int | None = None
-    token_expires_at_ns: int | None = None
+    retry_at_ns: EpochNs | None = None
+    token_expires_at_ns: EpochNs | None = None
     changed: Observation | None = None
     """The last observation about the connection; None before the first."""
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     """When the phase began. Another cause or attempt in the same phase does not change this time."""
-    opened_ns: int | None = None
+    opened_ns: EpochNs | None = None
     """When the connection became live; None unless the phase is in `CONNECTED`."""
     epoch: int = 0
     """The `Observation.epoch` of the last observation."""
     failure: Cause = Cause.NONE
     """Why the last attempt failed, also during the next one; `UNREACHABLE` if a proxy does not reach the server."""
-    lost_ns: int | None = None
+    lost_ns: EpochNs | None = None
     """When the first of the present failures happened. Both are cleared when a message arrives again."""
     login_path: str = ""
     """Where the last login worked; "" before the first. The path outlasts the connection."""
@@ -152,8 +152,8 @@ class ConnectionState(Struct, frozen=True, gc=False):
 class Traffic(Struct, frozen=True, gc=False):
     """Statistics of the messages from one server. The counts only rise, also across reconnects."""
 
-    last_ns: int | None = None
-    """When the last message of any type arrived, since the Unix epoch; None while `messages` is 0."""
+    last_ns: EpochNs | None = None
+    """When the last message of any type arrived; None while `messages` is 0."""
     messages: int = 0
     malformed: int = 0
     """How many of `messages` were malformed."""
@@ -176,14 +176,11 @@ class Traffic(Struct, frozen=True, gc=False):
 
 
 class Freshness(Struct, frozen=True, gc=False):
-    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`.
+    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`."""
 
-    Times are nanoseconds since the Unix epoch.
-    """
-
-    last_status_ns: int | None = None
+    last_status_ns: EpochNs | None = None
     """When the last status arrived; None before the first."""
-    steady_ns: int | None = None
+    steady_ns: EpochNs | None = None
     """Since when no status has been late; None before the first."""
     is_stale: bool = True
     """There was no status on this connection, or none for `ObserverState.stale_after_ns`."""
@@ -217,14 +214,14 @@ class LatencyLevel(Struct, frozen=True, gc=False):
     Attributes:
         usual_ms: The last values outside of rises, oldest first.
         rise: The ongoing rise, if any.
-        last_ns: When the last value arrived, since the Unix epoch; 0 before the first.
+        last_ns: When the last value arrived; 0 before the first.
         has_totals: True if the server reports averages since its start. The values are then the computed
             means between two messages (`IntervalMean`). Otherwise, they are the reported averages.
     """
 
     usual_ms: tuple[float, ...] = ()
     rise: LatencyRise | None = None
-    last_ns: int = 0
+    last_ns: EpochNs = 0
     has_totals: bool = False
 
 
@@ -342,8 +339,6 @@ class ObserverState(Struct, frozen=True, gc=False):
 class NodeState(Struct, frozen=True, gc=False):
     """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.
 
-    Points in time are nanoseconds since the Unix epoch.
-
     Attributes:
         id: The member's name.
         address: The address from the member list; "" if unknown.
@@ -368,7 +363,7 @@ class NodeState(Struct, frozen=True, gc=False):
     term: int | None = None
     commit_index: int | None = None
     last_applied: int | None = None
-    reported_ns: int | None = None
+    reported_ns: EpochNs | None = None
     is_stale: bool = True
     lag: int | None = None
     lag_ns: int | None = None
@@ -380,7 +375,7 @@ class NodeState(Struct, frozen=True, gc=False):
 
 
 class LeadershipSpan(Struct, frozen=True, gc=False):
-    """A period in which one member was known to lead. Times are nanoseconds since the Unix epoch.
+    """A period in which one member was known to lead.
 
     Attributes:
         leader: The member's name.
@@ -392,19 +387,16 @@ class LeadershipSpan(Struct, frozen=True, gc=False):
 
     leader: str
     term: int | None
-    since_ns: int
-    until_ns: int | None = None
-    elected_ns: int | None = None
+    since_ns: EpochNs
+    until_ns: EpochNs | None = None
+    elected_ns: EpochNs | None = None
 
 
 class BlindSpan(Struct, frozen=True, gc=False):
-    """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts.
+    """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts."""
 
-    Times are nanoseconds since the Unix epoch.
-    """
-
-    since_ns: int
-    until_ns: int | None = None
+    since_ns: EpochNs
+    until_ns: EpochNs | None = None
 
 
 class RoleSpan(Struct, frozen=True, gc=False):
@@ -413,13 +405,12 @@ class RoleSpan(Struct, frozen=True, gc=False):
     Attributes:
         role: None if the node was not a member.
         term: The member's own term; None if unknown.
-        since_ns: The start, in nanoseconds since the Unix epoch.
         reachability: The member's `MemberHealth.reachability` during the period.
     """
 
     role: Role | None
     term: int | None
-    since_ns: int
+    since_ns: EpochNs
     reachability: Reachability = Reachability.UNKNOWN
 
 
@@ -442,8 +433,6 @@ class PendingEvent(Struct, frozen=True, gc=False):
 class Rise(Struct, frozen=True, gc=False):
     """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
 
-    Times are nanoseconds since the Unix epoch.
-
     Attributes:
         term: The term of the writes; 0 if unknown.
         after_ns: The writes were applied later than this time.
@@ -452,13 +441,13 @@ class Rise(Struct, frozen=True, gc=False):
     """
 
     term: int
-    after_ns: int
-    at_ns: int
+    after_ns: EpochNs
+    at_ns: EpochNs
     progress: int = 0
 
 
 class WriteHistory(Struct, frozen=True, gc=False):
-    """What is known about the writes of the cluster so far. Times are nanoseconds since the Unix epoch.
+    """What is known about the writes of the cluster so far.
 
     Attributes:
         highest: The highest `MemberStatus.progress` of any member, with the status that showed it first.
@@ -471,10 +460,10 @@ class WriteHistory(Struct, frozen=True, gc=False):
 
     highest: Sourced[int] | None = None
     rises: tuple[Rise, ...] = ()
-    since_ns: int = 0
-    led_ns: int = 0
-    slowed_ns: int = 0
-    slow_ns: int = 0
+    since_ns: EpochNs = 0
+    led_ns: EpochNs = 0
+    slowed_ns: EpochNs = 0
+    slow_ns: EpochNs = 0
 
 
 class DataLoss(Struct, frozen=True, gc=False):
@@ -497,7 +486,7 @@ class DataLoss(Struct, frozen=True, gc=False):
 
 
 class MemberChange(Struct, frozen=True, gc=False):
-    """A change of membership, or a restart. Times are nanoseconds since the Unix epoch.
+    """A change of membership, or a restart.
 
     Attributes:
         kind: "added", "removed", "restarted", or "dropped" from a list without the consent of a quorum.
@@ -508,8 +497,8 @@ class MemberChange(Struct, frozen=True, gc=False):
 
     kind: str
     node: str
-    after_ns: int
-    at_ns: int
+    after_ns: EpochNs
+    at_ns: EpochNs
 
 
 class LastSeen(Struct, frozen=True, gc=False):
@@ -541,7 +530,7 @@ class Outdated(StrEnum):
 
 
 class ClusterState(Struct, frozen=True, gc=False):
-    """The whole state of a cluster, as `fold` returns it. Times are nanoseconds since the Unix epoch.
+    """The whole state of a cluster, as `fold` returns it.
 
     `leaderships`, `outages`, `gaps` and `blind_spans` are oldest first, and limited to `MAX_SPANS` each.
 
@@ -576,7 +565,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         outdated: What the next update of the view must compute.
     """
 
-    now_ns: int = 0
+    now_ns: EpochNs = 0
     observers: Mapping[str, ObserverState] = MappingProxyType({})
     members: Mapping[str, ListedMember] = MappingProxyType({})
     nodes: Mapping[str, NodeState] = MappingProxyType({})
@@ -595,11 +584,11 @@ class ClusterState(Struct, frozen=True, gc=False):
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})
     data_losses: tuple[Sourced[DataLoss], ...] = ()
     open_incidents: tuple[Incident, ...] = ()
-    resolved_ns: int = 0
+    resolved_ns: EpochNs = 0
     recent_findings: tuple[Span, ...] = ()
     last_tick: Observation | None = None
-    logged_until_ns: int | None = None
-    late_ns: int = 0
+    logged_until_ns: EpochNs | None = None
+    late_ns: EpochNs = 0
     last_sleep: BlindSpan | None = None
     last_seen: LastSeen | None = None
     outdated: Outdated = Outdated.VERDICT
@@ -675,23 +664,22 @@ class ClusterState(Struct, frozen=True, gc=False):
         return any(observer.is_simulated and not observer.other_cluster for observer in self.observers.values())
 
 
-def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
+def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
     """Return `state.health`, or an unknown health if the state is too old.
 
     Args:
         state: The cluster's state.
-        now_ns: The current time since the Unix epoch, for `is_state_old`; None skips that check.
+        now_ns: The current time, for `is_state_old`; None skips that check.
     """
     if now_ns is None or not state.members or not is_state_old(state, now_ns):
         return state.health
     return ClusterHealth(detail=f"No data: the last status is {age_text(now_ns - state.now_ns)} old.")
 
 
-def is_state_old(state: ClusterState, now_ns: int) -> bool:
+def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
     """Return whether the last observation, ticks included, was more than `STALE_AFTER_NS` before `now_ns`.
 
-    `now_ns` counts from the Unix epoch. An old state must not be shown as current. A state from log files
-    (`has_hindsight`) is never old.
+    An old state must not be shown as current. A state from log files (`has_hindsight`) is never old.
     """
     return now_ns - state.now_ns > STALE_AFTER_NS and not state.has_hindsight
 

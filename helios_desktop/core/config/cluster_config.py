@@ -10,6 +10,7 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
@@ -25,11 +26,11 @@ class EarlierObservations(Protocol):
     """History from the demo or from log files, which a monitor applies before it connects.
 
     Attributes:
-        since_ns: When the history begins, since the Unix epoch.
+        since_ns: When the history begins.
         observations: The history, oldest first. It can be read once, so only the first monitor gets it.
     """
 
-    since_ns: int
+    since_ns: EpochNs
     observations: Iterator[Observation]
 
 

@@ -38,6 +38,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence, plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
@@ -90,8 +91,8 @@ def write_report(
     zone: tzinfo | None,
     progress: Progress,
     is_cancelled: IsCancelled,
-    since_ns: int | None = None,
-    until_ns: int | None = None,
+    since_ns: EpochNs | None = None,
+    until_ns: EpochNs | None = None,
     event_filter: EventFilter | None = None,
     about: tuple[str, int] | None = None,
 ) -> None:
@@ -103,7 +104,7 @@ def write_report(
         zone: The time zone; None for local time.
         progress: Called with the share that is done, from 0 to 1.
         is_cancelled: Polled regularly. Return True to stop.
-        since_ns: The start of the range, in nanoseconds since the epoch; None for the start of the recording.
+        since_ns: The start of the range; None for the start of the recording.
         until_ns: The end of the range, which is excluded; None for the end of the recording.
         event_filter: Selects the events that are listed with their evidence. Its own time range is ignored.
         about: The `Incident.key` of the one incident to describe, while the others are only listed. With None, the most

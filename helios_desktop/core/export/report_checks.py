@@ -81,7 +81,7 @@ def checked_curves(span: Range, source: str) -> list[Curves]:
     """Return one empty `Curves` per graph that the rules of a source check, for `RecordedRange.fill`.
 
     Args:
-        span: Start and end of the time range, in nanoseconds since the epoch.
+        span: Start and end of the time range.
         source: The `Source.name` of the recorded source.
     """
     keys = (key for rule in rules_for(source) for key in _keys(rule))

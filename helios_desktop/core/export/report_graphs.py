@@ -29,7 +29,7 @@ from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_tick
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 
@@ -52,12 +52,12 @@ _MIN_WIDTH: Final = 0.15
 _NAMED_WIDTH: Final = 2
 """In percent. A time without a leader gets a label from this width on, even if the label is wider."""
 Array = npt.NDArray[np.float64]
-Range = tuple[int, int]
+Range = tuple[EpochNs, EpochNs]
 """The start, and the end, which is not included."""
 
 
-def percent(at_ns: int, span: Range) -> float:
-    """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100. Times are epoch nanoseconds."""
+def percent(at_ns: EpochNs, span: Range) -> float:
+    """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100."""
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
 
@@ -71,7 +71,7 @@ class AxisLabel(NamedTuple):
 def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
     """Return the labels of the time axis, at round times of the report's zone.
 
-    `span` is the start and the end of the axis, in nanoseconds since the epoch. `clock` supplies the zone.
+    `span` is the start and the end of the axis. `clock` supplies the zone.
     """
     since_s, until_s = span[0] / NS, span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
@@ -92,7 +92,6 @@ class Bar:
         width: The width, in percent.
         text: The visible label, or "".
         title: The tooltip.
-        since_ns: The start, in nanoseconds since the epoch.
     """
 
     kind: str
@@ -100,7 +99,7 @@ class Bar:
     width: float
     text: str
     title: str
-    since_ns: int
+    since_ns: EpochNs
 
 
 def _periods(summary: RangeSummary) -> Iterator[Period]:
@@ -126,7 +125,7 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFo
     Args:
         bars: The lane, which is changed in place.
         kind: As in `Bar`.
-        times: Start and end of the bar, in nanoseconds since the epoch.
+        times: Start and end of the bar.
         span: Start and end of the chart.
         clock: Formats the times in the tooltip.
         name: The beginning of the tooltip, and the label for the kinds that have one.
@@ -152,7 +151,7 @@ class Curve:
     """A line with its minimum and maximum per column, so that it shows every peak.
 
     Args:
-        span: Start and end of the time range in nanoseconds since the epoch. It is divided into `COLUMNS` columns.
+        span: Start and end of the time range. It is divided into `COLUMNS` columns.
 
     Attributes:
         samples: How many samples within the range were added.
@@ -242,7 +241,7 @@ class Curves:
     """Collects the lines of some graphs within a time range.
 
     Args:
-        span: Start and end of the range, in nanoseconds since the epoch.
+        span: Start and end of the range.
         keys: The `GraphDefinition.key` of each graph, in display order.
     """
 
@@ -347,7 +346,7 @@ def graph(
     Args:
         shown: The definition of the graph.
         found: Its lines, as `Curves.graphs` yields them.
-        span: Start and end of the time axis, in nanoseconds since the epoch.
+        span: Start and end of the time axis.
         colours: The colours by member name.
         during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
         affected: The members of that incident, whose lines are preferred for the extreme.

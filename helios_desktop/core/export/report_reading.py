@@ -26,6 +26,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.state_at import all_roles
 
@@ -42,7 +43,7 @@ class RecordedRange:
     Attributes:
         reader: The file, which is open only within the `with` block.
         manifest: The description of the whole file.
-        span: Start and excluded end, in nanoseconds since the epoch. It is never empty, even if nothing was recorded.
+        span: Start and excluded end. It is never empty, even if nothing was recorded.
         summary: The sessions, gaps and incidents in the range.
     """
 
@@ -70,12 +71,12 @@ class RecordedRange:
 
 
 @contextmanager
-def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Job) -> Iterator[RecordedRange]:
+def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None, job: Job) -> Iterator[RecordedRange]:
     """Open a file for the length of a `with` block, and summarise a time range.
 
     Args:
         source: The journal or recording.
-        since_ns: The start, in nanoseconds since the epoch; None for the start of the recording.
+        since_ns: The start; None for the start of the recording.
         until_ns: The end, which is excluded; None for the end of the recording.
         job: Receives the progress, and can cancel the reading.
 

@@ -14,6 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
 from helios_desktop.core.model.sentences import as_sentence, capitalized
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.registry import SOURCES
 
 _BRIEF_S: Final = 2
@@ -30,8 +31,6 @@ class RecordedPart:
     """An unbroken part of a recording, also called a session.
 
     Attributes:
-        since_ns: The start, in nanoseconds since the epoch.
-        until_ns: The end.
         begin: The state at the start.
         end: The state at the end.
         events: The events about incidents, without their raw messages.
@@ -39,8 +38,8 @@ class RecordedPart:
         is_cut: Whether reading stopped at the limit of events, so that later events may be missing.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     begin: ClusterState
     end: ClusterState
     events: Sequence[Event] = ()
@@ -60,8 +59,8 @@ class ReportedIncident(NamedTuple):
         return self.row.incident
 
     @property
-    def end_ns(self) -> int:
-        """When the incident was over, or was last observed, in nanoseconds since the epoch."""
+    def end_ns(self) -> EpochNs:
+        """When the incident was over, or was last observed."""
         return self.incident.until_ns or self.row.last_ns
 
 

@@ -12,6 +12,7 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import Topic
 
 
@@ -19,16 +20,14 @@ class Band(NamedTuple):
     """A time range in which writes may have been stopped, or there is no data. Only the latter is hatched.
 
     Attributes:
-        since_ns: The start, in nanoseconds since the epoch.
-        until_ns: The end.
         outage: The outage; None for a time without data.
         proved_ns: Start and end of the part in which writes were certainly or probably stopped, which is red.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     outage: Outage | None = None
-    proved_ns: tuple[int, int] | None = None
+    proved_ns: tuple[EpochNs, EpochNs] | None = None
 
     @property
     def text(self) -> str:
@@ -42,12 +41,12 @@ class Band(NamedTuple):
         return what if outage.ended_ns is None else what + outage.for_text
 
 
-def bands(periods: Sequence[Period], since_ns: int, until_ns: int) -> list[Band]:
+def bands(periods: Sequence[Period], since_ns: EpochNs, until_ns: EpochNs) -> list[Band]:
     """Return the bands that overlap a time range, unsorted and not clipped to the range.
 
     Args:
         periods: The data, oldest first. A band ends with its period, and a pause between two periods is a band too.
-        since_ns: The start of the range, in nanoseconds since the epoch.
+        since_ns: The start of the range.
         until_ns: The end of the range, which is excluded.
     """
     found = bands_between(periods)

@@ -37,7 +37,7 @@ from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.sentences import name_order
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
@@ -131,7 +131,6 @@ class LegendRow(NamedTuple):
     """The figures of one line in the legend. A figure is None if it is unknown.
 
     Attributes:
-        line: The line.
         value: The value at the pointer, or at the end of the range.
         usual: The median outside of faults and rises.
         peak: The highest value in the time range.
@@ -197,12 +196,12 @@ class GraphRow:
         """Whether the subscription that the graph needs is turned off at the end of the time range."""
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
-    def read(self, pointed_ns: int | None) -> None:
+    def read(self, pointed_ns: EpochNs | None) -> None:
         """Compute the graph's summary value (`reading`) and each line's value (`current`) at the mouse pointer.
 
         Args:
-            pointed_ns: The time under the pointer, in epoch nanoseconds. None uses the latest values, except that
-                `reading` is the result of `extreme` if an incident or a time range is selected.
+            pointed_ns: The time under the pointer. None uses the latest values, except that `reading` is the result of
+                `extreme` if an incident or a time range is selected.
         """
         lines = self.lines if self.isolated else self.all_lines
         if pointed_ns is None:
@@ -221,8 +220,8 @@ class GraphRow:
         """The values at the pointer, or at the end of the range, by line name. Lines without a value are left out."""
         return {name: value for name, (_at_s, value) in self._points.items()}
 
-    def sample_time(self, at_ns: int) -> int:
-        """Snap the pointer's time to the worst visible sample near the pointer. Both times are in epoch nanoseconds.
+    def sample_time(self, at_ns: EpochNs) -> EpochNs:
+        """Snap the pointer's time to the worst visible sample near the pointer.
 
         The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
         """

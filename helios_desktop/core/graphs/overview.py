@@ -14,7 +14,7 @@ from helios_desktop.core.graphs.graph import VisibleData, whose_text
 from helios_desktop.core.graphs.samples import Array, growth, joined, part_of
 from helios_desktop.core.model.formatting import amount_text, rate_text, rough_age_text, short_count_text, two_digits
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
@@ -41,7 +41,7 @@ class GraphOverview(NamedTuple):
 
 
 def graph_overview(
-    definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey], at_ns: int | None = None
+    definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey], at_ns: EpochNs | None = None
 ) -> GraphOverview:
     """Return the latest value and the sparkline of a graph.
 
@@ -49,7 +49,7 @@ def graph_overview(
         definition: The graph.
         data: The samples and the visible range.
         keys: The keys of all series in `data.periods`.
-        at_ns: The time of the value, in epoch nanoseconds; None for the end of the range.
+        at_ns: The time of the value; None for the end of the range.
     """
     if at_ns is not None:
         state = replace(data.state, nodes={}, off_spans=())  # what they say about the present does not apply

@@ -6,6 +6,7 @@ from typing import NamedTuple, Protocol
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 class SeriesSource(Protocol):
@@ -22,16 +23,14 @@ class Period(NamedTuple):
     """The data that graphs need for one stretch of time, from memory or from one recorded run.
 
     Attributes:
-        since_ns: The start, in nanoseconds since the epoch.
-        until_ns: The end.
         state: The state at the end or later, which has the history of roles, leaders and outages.
         series: The samples, which can extend beyond both ends.
         incidents: The incidents, each in its last known form.
         is_reduced: Whether only the extremes of older samples were kept, to save memory.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     state: ClusterState
     series: SeriesSource
     incidents: tuple[Incident, ...]

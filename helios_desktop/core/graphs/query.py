@@ -33,7 +33,7 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import ReplayPosition, all_roles, position_at, state_at
@@ -48,8 +48,8 @@ _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _Block = Callable[[], Sequence[SampleRow]]
 
 
-def start_of(series: SeriesStore, default_ns: int) -> int:
-    """Return since when all series are complete, in nanoseconds since the epoch.
+def start_of(series: SeriesStore, default_ns: EpochNs) -> EpochNs:
+    """Return since when all series are complete.
 
     Args:
         series: The series in memory, which keep only their latest samples.
@@ -62,12 +62,12 @@ def start_of(series: SeriesStore, default_ns: int) -> int:
     return default_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
 
 
-def period_in_memory(source: ClusterSource, since_ns: int, now_ns: int) -> Period:
+def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) -> Period:
     """Return what a monitor or a replay knows without its file.
 
     Args:
         source: The monitor or replay. The period shares its series, and does not copy them.
-        since_ns: The start of the period in epoch nanoseconds, such as the result of `start_of`.
+        since_ns: The start of the period, such as the result of `start_of`.
         now_ns: The end of the period.
     """
     state, log = source.state, source.log
@@ -90,7 +90,7 @@ class RecordedRun(NamedTuple):
 
     Attributes:
         run: The whole run.
-        since_ns: The start of the part, in nanoseconds since the epoch.
+        since_ns: The start of the part.
         until_ns: The end of the part, which is excluded.
         state: The state at `until_ns`, or a little later.
         blocks: Functions that each read some samples from the open file, oldest first. Together they return all samples
@@ -98,18 +98,18 @@ class RecordedRun(NamedTuple):
     """
 
     run: RunRow
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     state: ClusterState
     blocks: Sequence[_Block]
 
 
-def recorded_runs(reader: JournalReader, since_ns: int, until_ns: int) -> Iterator[RecordedRun]:
+def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> Iterator[RecordedRun]:
     """Yield the part of each run that is in a time range, oldest first. Raises as `JournalReader` does.
 
     Args:
         reader: The journal or recording. Keep it open until the `blocks` of the results have been called.
-        since_ns: The start of the range, in epoch nanoseconds.
+        since_ns: The start of the range.
         until_ns: The end of the range, which is excluded.
     """
     for run in reader.runs():
@@ -138,14 +138,14 @@ def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     )
 
 
-def read_periods(reader: JournalReader, since_ns: int, until_ns: int) -> list[Period]:
+def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[Period]:
     """Read one period per run in a time range, oldest first. Raises as `JournalReader` does.
 
     Beyond `MAX_BYTES`, only the extremes of the older samples are kept.
 
     Args:
         reader: The journal or recording.
-        since_ns: The start of the range, in nanoseconds since the epoch.
+        since_ns: The start of the range.
         until_ns: The end of the range, which is excluded.
     """
     periods: list[Period] = []
@@ -201,13 +201,13 @@ class RecordedSeries:
         return self._joined.get(key)
 
 
-def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> tuple[Observation, str] | None:
+def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple[Observation, str] | None:
     """Find the message behind a sample. Raises as the reader does.
 
     Args:
         reader: The journal or recording.
         key: The series of the sample.
-        at_ns: The time of the sample, in nanoseconds since the epoch.
+        at_ns: The time of the sample.
 
     Returns:
         The message, and for an interval mean the calculation, otherwise "". None if the file lacks the message.
@@ -222,14 +222,13 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: int) -> tuple[Obs
     return message, mean_text(state.observers[message.observer], key.name) if key.stat == "interval mean" else ""
 
 
-def message_of(state: ClusterState, key: SeriesKey, at_ns: int) -> Observation | None:
+def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observation | None:
     """Return the message that reported a sample; None if the state has no such message.
 
     Args:
         state: The state at the time of the sample.
         key: The series of the sample.
-        at_ns: The time of the sample, in epoch nanoseconds. The message can be older, because a value is valid until
-            the next message.
+        at_ns: The time of the sample. The message can be older, because a value is valid until the next message.
     """
     found: list[tuple[bool, bool, Observation]] = []
     for observer in state.observers.values():

@@ -23,7 +23,7 @@ from helios_desktop.core.model.formatting import (
     with_unit,
     zone_label,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 """The shortest visible range: messages have no finer times."""
 _STEPS_S: Final = (
@@ -44,13 +44,13 @@ class TimeScale(NamedTuple):
     """Maps the visible time range to horizontal pixels.
 
     Attributes:
-        since_ns: The time at the left edge, in epoch nanoseconds.
+        since_ns: The time at the left edge.
         until_ns: The time at the right edge, which must be later.
         width_px: The distance between the edges.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     width_px: int
 
     @property
@@ -58,16 +58,16 @@ class TimeScale(NamedTuple):
         """The length of the visible range."""
         return self.until_ns - self.since_ns
 
-    def x_of(self, at_ns: int) -> float:
-        """Return the position of `at_ns` (epoch nanoseconds) in pixels from the left edge. It can be out of view."""
+    def x_of(self, at_ns: EpochNs) -> float:
+        """Return the position of `at_ns` in pixels from the left edge. It can be out of view."""
         return (at_ns - self.since_ns) / self.span_ns * self.width_px
 
-    def clip(self, at_ns: int) -> float:
-        """Return the position of `at_ns` (epoch nanoseconds) in pixels, limited to the range from 0 to `width_px`."""
+    def clip(self, at_ns: EpochNs) -> float:
+        """Return the position of `at_ns` in pixels, limited to the range from 0 to `width_px`."""
         return min(max(0.0, self.x_of(at_ns)), float(self.width_px))
 
-    def at(self, x: float) -> int:
-        """Return the time in epoch nanoseconds at `x` pixels from the left edge, limited to the visible range."""
+    def at(self, x: float) -> EpochNs:
+        """Return the time at `x` pixels from the left edge, limited to the visible range."""
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
 
@@ -109,14 +109,13 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
     return ticks
 
 
-def axis_title(scale: TimeScale, style: TimeStyle, present_ns: int) -> str:
+def axis_title(scale: TimeScale, style: TimeStyle, present_ns: EpochNs) -> str:
     """Return the title of a time axis, such as `UTC` or `22 Nov, UTC`.
 
     Args:
         scale: The visible range.
         style: The time format of the window.
-        present_ns: The current time, in epoch nanoseconds. The title names the day if the range is within one day
-            that is not today.
+        present_ns: The current time. The title names the day if the range is within one day that is not today.
     """
     zone = zone_label(style, scale.until_ns)
     if zone != zone_label(style, scale.since_ns):

@@ -8,7 +8,7 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 CONFIRMATION_NS: Final = 3_600 * NS
 _NOTICED_NS: Final = 5 * NS
@@ -19,13 +19,12 @@ class RunPart(NamedTuple):
     """A part of one run, with the times that were recorded.
 
     Attributes:
-        begin_ns: The start, in nanoseconds since the epoch by the clock of that time.
-        end_ns: The end.
+        begin_ns: The start, by the clock of that time.
         correction_ns: By how much the clock was changed afterwards, while the same process was recording.
     """
 
-    begin_ns: int
-    end_ns: int
+    begin_ns: EpochNs
+    end_ns: EpochNs
     correction_ns: int = 0
 
     @property
@@ -34,8 +33,8 @@ class RunPart(NamedTuple):
         return max(0, self.end_ns - self.begin_ns)
 
 
-def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[int]) -> list[RunPart]:
-    """Return the spans, each beginning after the last sleep in it. `wake_times_ns` are sorted epoch nanoseconds."""
+def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[EpochNs]) -> list[RunPart]:
+    """Return the spans, each beginning after the last sleep in it. `wake_times_ns` must be sorted."""
     found = []
     for span in spans:
         count = bisect_right(wake_times_ns, span.end_ns + _NOTICED_NS)
@@ -44,14 +43,14 @@ def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[int]) -> lis
     return found
 
 
-def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
-    """Return estimates of the current time, in nanoseconds since the epoch.
+def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
+    """Return estimates of the current time.
 
     Measure the age of recorded data from the lowest estimate, so that a clock that jumps ahead does not expire it.
 
     Args:
         spans: The recorded periods, in the order in which they were recorded.
-        now_ns: The time by the system's clock, in epoch nanoseconds. It may be wrong.
+        now_ns: The time by the system's clock. It may be wrong.
 
     Returns:
         `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
@@ -65,7 +64,7 @@ def estimate_now(spans: Sequence[RunPart], now_ns: int) -> list[int]:
     return estimates
 
 
-def count_expired(spans: Sequence[RunPart], now_ns: int, age_s: float) -> int:
+def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> int:
     """Return how many spans at the start of the list are too old to keep.
 
     A span never expires before an earlier one. A span dated in the future expires when a later span does. If such spans
@@ -73,7 +72,7 @@ def count_expired(spans: Sequence[RunPart], now_ns: int, age_s: float) -> int:
 
     Args:
         spans: The spans in the order of their recording.
-        now_ns: The time by the system's clock, in epoch nanoseconds. It may be wrong.
+        now_ns: The time by the system's clock. It may be wrong.
         age_s: The maximum age.
     """
     estimates = estimate_now(spans, now_ns)

@@ -15,6 +15,7 @@ from msgspec import Meta, Struct
 from helios_desktop.core.journal.errors import DamagedError, wrong_type_error
 from helios_desktop.core.model import compression
 from helios_desktop.core.model.observation import Int64, Kind, Observation
+from helios_desktop.core.model.timestamps import EpochNs
 
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024
@@ -40,7 +41,7 @@ class ChunkHeader(NamedTuple):
     Attributes:
         first_seq: The number of the first observation.
         last_seq: The number of the last observation.
-        first_ns: When the first observation was received, in nanoseconds since the epoch.
+        first_ns: When the first observation was received.
         last_ns: When the last observation was received.
         first_event: The number of the first event.
         end_event: The number after that of the last event; `first_event` if the chunk has no events.
@@ -48,8 +49,8 @@ class ChunkHeader(NamedTuple):
 
     first_seq: int
     last_seq: int
-    first_ns: int
-    last_ns: int
+    first_ns: EpochNs
+    last_ns: EpochNs
     first_event: int
     end_event: int
 

@@ -18,16 +18,17 @@ from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
 from helios_desktop.core.model.compression import compress
+from helios_desktop.core.model.timestamps import EpochNs
 
 _EVENTS_PER_STEP: Final = 1_000
 
 
 @dataclass(frozen=True)
 class Within:
-    """The time range [since_ns, until_ns), in nanoseconds since the epoch. None means that there is no limit."""
+    """The time range [since_ns, until_ns). None means that there is no limit."""
 
-    since_ns: int | None = None
-    until_ns: int | None = None
+    since_ns: EpochNs | None = None
+    until_ns: EpochNs | None = None
 
     @property
     def min_ns(self) -> int:
@@ -50,7 +51,7 @@ class TimeSlice:
         last_seq: The number of the last observation.
         first_event: The number of the first event.
         end_event: The number after that of the last event.
-        first_ns: When the first observation was received, in nanoseconds since the epoch.
+        first_ns: When the first observation was received.
         last_ns: When the last observation was received.
         is_begun: The run has earlier observations, or an earlier checkpoint.
         is_ended: The run has no later observations.
@@ -61,8 +62,8 @@ class TimeSlice:
     last_seq: int
     first_event: int
     end_event: int
-    first_ns: int
-    last_ns: int
+    first_ns: EpochNs
+    last_ns: EpochNs
     is_begun: bool
     is_ended: bool
 
@@ -196,7 +197,7 @@ def insert_part(
     reader: JournalReader,
     connection: sqlite3.Connection,
     part: CopyPart,
-    gap_since_ns: int,
+    gap_since_ns: EpochNs,
     join: Callable[[bytes], tuple[Sequence[CheckpointRow], bytes]] | None,
 ) -> bool:
     """Insert one part at the end of a gap that a `NewRun` has left, and shorten the gap, in one transaction.
@@ -205,7 +206,7 @@ def insert_part(
         reader: The source.
         connection: The journal with the gap.
         part: What to insert. Its shifts are computed here.
-        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap, in epoch nanoseconds.
+        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
         join: None to give the part a run of its own. To join the part to the run after the gap, a function that splits
             the encoded samples of that run's first checkpoint. It returns the first checkpoints of the part with the
             samples that belong there, and the remaining samples.

@@ -14,6 +14,7 @@ from helios_desktop.core.model.event import Event, StoredFact, restore_fact, sto
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity, severity_of
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import Int64, Kind, Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.registry import read_frame
 
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
@@ -53,7 +54,7 @@ class JournalRow(Struct, frozen=True, gc=False):
 
     Attributes:
         id: The event's number.
-        at_ns: The event's time, in epoch nanoseconds.
+        at_ns: The event's time.
         type: The event's type, such as "snapshot".
         node: The node that the event is about.
         observer: The name of the connection that reported the event.
@@ -64,7 +65,7 @@ class JournalRow(Struct, frozen=True, gc=False):
     """
 
     id: int
-    at_ns: int
+    at_ns: EpochNs
     type: str
     node: str
     observer: str
@@ -79,7 +80,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
     Attributes:
         id: The event's number.
-        at_ns: The event's time, in epoch nanoseconds.
+        at_ns: The event's time.
         seq: The number of the observation that reported the event.
         type: The event's type.
         node: The node that the event is about.
@@ -91,7 +92,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
     """
 
     id: int
-    at_ns: int
+    at_ns: EpochNs
     seq: int
     type: str
     node: str

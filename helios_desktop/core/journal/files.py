@@ -33,6 +33,7 @@ from helios_desktop.core.journal.errors import (
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_manifest, encode_manifest
 from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.files import (
     PARTS,
     WAL_SUFFIX,
@@ -220,12 +221,12 @@ class NewFile:
     path: Path
     connection: sqlite3.Connection
 
-    def finish(self, program: str, now_ns: int) -> Manifest:
+    def finish(self, program: str, now_ns: EpochNs) -> Manifest:
         """Compute the manifest from the committed rows, store it, and return it.
 
         Args:
             program: The version of this program.
-            now_ns: The time of creation, in nanoseconds since the epoch.
+            now_ns: The time of creation.
         """
         with closing(JournalReader(self.path)) as reader:
             manifest = replace(compute_manifest(reader), program=program, created_ns=now_ns)

@@ -14,7 +14,7 @@ from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES, VERSION
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Int64
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 MANIFEST: Final = "manifest"
 """The manifest's key in `meta`. A journal has no manifest, because it grows."""
@@ -32,8 +32,6 @@ class MissingSpan(Struct, frozen=True):
     """A period that is partly or completely missing from a recording.
 
     Attributes:
-        since_ns: The start, in epoch nanoseconds.
-        until_ns: The end.
         reason: `BETWEEN_RUNS`, `DELETED`, or the reason of a `RecordingGap`. Show `reason_text` to the user.
         lost: The minimum number of missing observations; 0 if unknown.
     """
@@ -59,8 +57,8 @@ class Manifest(Struct, frozen=True):
         environment: The name of the environment; "" if unknown.
         sources: The addresses of the gateways, without secrets.
         observers: The names of the gateways that reported something.
-        first_ns: When the first observation was received, in epoch nanoseconds; None if there are no observations.
-        last_ns: When the last observation was received; None if there are no observations.
+        first_ns: When the first observation was received, as `EpochNs`; None if there are no observations.
+        last_ns: When the last observation was received, as `EpochNs`; None if there are no observations.
         observations: The number of observations.
         events: The number of events, including periodic messages.
         gaps: The missing periods, oldest first.
@@ -158,8 +156,8 @@ class GapCoverage:
         self._starts_ns = [gap.since_ns for gap in ordered]
         self._latest_ends_ns = list(accumulate((gap.until_ns for gap in ordered), max))
 
-    def covers(self, since_ns: int, until_ns: int) -> bool:
-        """Return whether a single gap contains the whole period [since_ns, until_ns], in epoch nanoseconds."""
+    def covers(self, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+        """Return whether a single gap contains the whole period [since_ns, until_ns]."""
         begun = bisect_right(self._starts_ns, since_ns)
         return begun > 0 and until_ns <= self._latest_ends_ns[begun - 1]
 

@@ -6,6 +6,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.core.model.timestamps import EpochNs
+
 MAX_CHARACTERS: Final = 2_000
 _HARMFUL: Final = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
@@ -18,7 +20,7 @@ class Note(Struct, frozen=True, gc=False):
 
     Attributes:
         id: Never changes. Saving a note with the same id replaces this note.
-        at_ns: The time that the note is about, in nanoseconds since the epoch.
+        at_ns: The time that the note is about.
         until_ns: The end of a range; None for a single time.
         event: The number of the event that the note is about, if any.
         text: What the user wrote.
@@ -26,11 +28,11 @@ class Note(Struct, frozen=True, gc=False):
     """
 
     id: int
-    at_ns: int
-    until_ns: int | None
+    at_ns: EpochNs
+    until_ns: EpochNs | None
     event: int | None
     text: str
-    written_ns: int
+    written_ns: EpochNs
 
 
 class PutNote(Struct, frozen=True, gc=False):
@@ -45,12 +47,14 @@ class RemoveNote(Struct, frozen=True, gc=False):
     id: int
 
 
-def new_note(text: str, written_ns: int, at_ns: int, *, until_ns: int | None = None, event: int | None = None) -> Note:
+def new_note(
+    text: str, written_ns: EpochNs, at_ns: EpochNs, *, until_ns: EpochNs | None = None, event: int | None = None
+) -> Note:
     """Return a new note, without saving it.
 
     Args:
         text: The text, which `tidy_text` cleans; "" for a bookmark.
-        written_ns: The current time, in nanoseconds since the epoch. The id is this time in microseconds.
+        written_ns: The current time. The id is this time in microseconds.
         at_ns: The time that the note is about.
         until_ns: The end of a range; None for a single time.
         event: The number of the event that the note is about, if any.

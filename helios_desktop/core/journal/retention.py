@@ -25,7 +25,7 @@ from helios_desktop.core.journal.errors import LowDiskSpaceError
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS
 from helios_desktop.core.journal.writer import delete_chunks
 from helios_desktop.core.model.formatting import amount_text
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.system.files import WriterLock, remove
 
 _log = logging.getLogger(__name__)
@@ -65,7 +65,6 @@ class Segment:
     Attributes:
         after_seq: The observation number just before the segment.
         until_seq: The last observation number in the segment.
-        begin_ns: The start, in nanoseconds since the epoch.
         end_ns: The time of the next checkpoint, or the start of the next run.
         has_checkpoint: The segment begins at a checkpoint, otherwise at the start of a run.
         ends_run: The next segment belongs to another run, which may have begun much later.
@@ -76,8 +75,8 @@ class Segment:
 
     after_seq: int
     until_seq: int
-    begin_ns: int
-    end_ns: int
+    begin_ns: EpochNs
+    end_ns: EpochNs
     has_checkpoint: bool
     ends_run: bool
     share: float
@@ -109,7 +108,7 @@ class Retention:
         path: The journal.
         limits: Returns the current limits. It is called in that thread for each check.
         free: Returns the free disk space of a folder, in bytes.
-        now_ns: Returns the current time, in nanoseconds since the epoch.
+        now_ns: Returns the current time.
     """
 
     def __init__(
@@ -117,7 +116,7 @@ class Retention:
         path: Path,
         limits: Callable[[], RetentionLimits],
         free: Callable[[Path], int] = free_bytes,
-        now_ns: Callable[[], int] = time.time_ns,
+        now_ns: Callable[[], EpochNs] = time.time_ns,
     ) -> None:
         self._path = path
         self._limits = limits
@@ -265,8 +264,8 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     ]
 
 
-def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
-    """Return when a segment's data ends, in epoch nanoseconds. `connection` is the segment's journal.
+def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> EpochNs:
+    """Return when a segment's data ends. `connection` is the segment's journal.
 
     This is `segment.end_ns`, unless the segment ends a run. Then it is the time of the last observation, or
     `segment.begin_ns` if there is none.
@@ -328,8 +327,8 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
     return without_sleep(spans, read_wake_times(connection))
 
 
-def read_wake_times(connection: sqlite3.Connection) -> list[int]:
-    """Return the times in a journal at which this machine woke from sleep, sorted, in epoch nanoseconds."""
+def read_wake_times(connection: sqlite3.Connection) -> list[EpochNs]:
+    """Return the times in a journal at which this machine woke from sleep, sorted."""
     rows = select_integers(connection, "SELECT at_ns FROM event WHERE type = 'monitor_suspended'", 1)
     return sorted(at_ns for (at_ns,) in rows)
 

@@ -23,6 +23,7 @@ from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
+from helios_desktop.core.model.timestamps import EpochNs
 
 NOT_FETCHED: Final = "not fetched from the recorder yet"
 """The reason of a gap that the recording of a gateway will fill."""
@@ -33,14 +34,14 @@ class Checkpoint:
     """The folded state after everything that was written before it.
 
     Attributes:
-        at_ns: The time of the state, in nanoseconds since the epoch.
+        at_ns: The time of the state.
         next_event: The number of the first event after the checkpoint.
         fold: The version of the fold that computed the state.
         state: The state, encoded by the monitor.
         samples: The samples of the graphs since the previous checkpoint, encoded by the monitor.
     """
 
-    at_ns: int
+    at_ns: EpochNs
     next_event: int
     fold: int
     state: bytes
@@ -52,14 +53,12 @@ class RecordingGap:
     """A period in which some or all observations were not recorded, as the journal stores it.
 
     Attributes:
-        since_ns: The start, in epoch nanoseconds.
-        until_ns: The end.
         reason: A clause such as "disk full", or `NOT_FETCHED` for history that is still to be fetched from a gateway.
         lost: The minimum number of missing observations; 0 if unknown.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     reason: str
     lost: int
 
@@ -69,17 +68,17 @@ class NewRun:
     """Ends the run and begins another one with the checkpoint that follows.
 
     Attributes:
-        ended_ns: The end of the old run in epoch nanoseconds, by the old clock if the clock was set.
+        ended_ns: The end of the old run, by the old clock if the clock was set.
         started_ns: The start of the new run, by the new clock.
         first_event: The number of the new run's first event.
         history_since_ns: If a gateway recorded what happened before `started_ns`, the earliest time to fetch from it.
         about: Facts for `meta`, which replace those with the same keys.
     """
 
-    ended_ns: int
-    started_ns: int
+    ended_ns: EpochNs
+    started_ns: EpochNs
     first_event: int
-    history_since_ns: int | None = None
+    history_since_ns: EpochNs | None = None
     about: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -124,7 +123,7 @@ class Writer:
 
     def begin_run(
         self,
-        started_ns: int,
+        started_ns: EpochNs,
         first_event: int,
         program: str,
         fold: int,
@@ -135,7 +134,7 @@ class Writer:
         """Begin a run, whose state starts from scratch.
 
         Args:
-            started_ns: The start, in nanoseconds since the epoch.
+            started_ns: The start.
             first_event: The number of the first event, above `last_event`.
             program: The version of this program.
             fold: The `FOLD_VERSION` of the rules that derive the events.
@@ -154,11 +153,11 @@ class Writer:
         self._run = cursor.lastrowid or 0
         self._load()
 
-    def resume_run(self, started_ns: int, last_seq: int) -> bool:
+    def resume_run(self, started_ns: EpochNs, last_seq: int) -> bool:
         """Continue the last run after the file was opened again.
 
         Args:
-            started_ns: When the caller's run began, in epoch nanoseconds.
+            started_ns: When the caller's run began.
             last_seq: The number of the last observation that the caller wrote.
 
         Returns:
@@ -184,8 +183,8 @@ class Writer:
         with self._connection:
             self._write_meta(about)
 
-    def end_run(self, ended_ns: int) -> None:
-        """Store the end time of the current run, in epoch nanoseconds. The connection stays open."""
+    def end_run(self, ended_ns: EpochNs) -> None:
+        """Store the end time of the current run. The connection stays open."""
         with self._connection:
             self._connection.execute("UPDATE run SET ended_ns = ? WHERE id = ?", (ended_ns, self._run))
 

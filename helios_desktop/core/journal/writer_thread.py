@@ -34,6 +34,7 @@ from helios_desktop.core.journal.writer import Checkpoint, Describe, Item, NewRu
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.event_budget import metrics_bytes
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.files import WriterLock, inode_of, size_of
 
 MAX_BYTES: Final = 64 * 1024 * 1024
@@ -235,7 +236,7 @@ class RecordingStatus:
         problem: Why nothing can be written now, as a clause like “disk full”; "" if there is no problem.
         set_aside: The new path of a file that could not be continued, if there was one.
         last_event: Events up to this number are on the disk.
-        until_ns: When the last written observation was received, in epoch nanoseconds; None before the first.
+        until_ns: When the last written observation was received; None before the first.
         size_bytes: The size of the file and its write-ahead log.
         started_ns: When the current run began.
         had_earlier_format: The `set_aside` file has an earlier format. Otherwise it is damaged.
@@ -245,9 +246,9 @@ class RecordingStatus:
     problem: str = ""
     set_aside: Path | None = None
     last_event: int = 0
-    until_ns: int | None = None
+    until_ns: EpochNs | None = None
     size_bytes: int = 0
-    started_ns: int | None = None
+    started_ns: EpochNs | None = None
     had_earlier_format: bool = False
 
 
@@ -256,13 +257,12 @@ class RunInfo:
     """What a journal stores about one run of an appender.
 
     Attributes:
-        started_ns: The start, in nanoseconds since the epoch.
         program: The version of this program.
         fold: `FOLD_VERSION`, the version of the logic that derives the state and the events from observations.
         about: Facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line).
     """
 
-    started_ns: int
+    started_ns: EpochNs
     program: str
     fold: int
     about: Mapping[str, str] = field(default_factory=dict)

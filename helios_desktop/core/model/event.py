@@ -17,7 +17,7 @@ from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import members_text, plural, sorted_names
-from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
 from helios_desktop.core.model.topics import Topic
 
 
@@ -48,14 +48,14 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
         cause: Why the phase changed.
         detail: The error of the system or the server, or "".
         attempt: How many attempts have failed in a row.
-        retry_at_ns: When the next attempt is due, in nanoseconds since the epoch; None if none is scheduled.
+        retry_at_ns: When the next attempt is due; None if none is scheduled.
     """
 
     phase: Phase
     cause: Cause
     detail: str
     attempt: int
-    retry_at_ns: int | None
+    retry_at_ns: EpochNs | None
 
     def summary(self, _event_type: str) -> str:
         """Return the new phase in words, such as `retrying (attempt 2)`, followed by `reason` if there is one."""
@@ -92,7 +92,6 @@ class Gap(Struct, frozen=True, gc=False):
     Attributes:
         observer: The server whose data is missing; "" for all servers.
         cause: "disconnected", "lost" or "topic_off".
-        since_ns: The start, in nanoseconds since the epoch.
         until_ns: The end; None while the gap lasts.
         topic: The missing topic; None if all topics are missing.
         lost: How many messages are missing; None if unknown. After a reconnect, 0 means that the gateway sent all of
@@ -101,8 +100,8 @@ class Gap(Struct, frozen=True, gc=False):
 
     observer: str
     cause: str
-    since_ns: int
-    until_ns: int | None = None
+    since_ns: EpochNs
+    until_ns: EpochNs | None = None
     topic: Topic | None = None
     lost: int | None = None
 
@@ -201,14 +200,14 @@ class NodeReach(Struct, frozen=True, gc=False):
     Attributes:
         node_id: The node that was lost, or is back.
         reason: The evidence as a phrase, such as `no status for 12 s`; "" for none.
-        since_ns: When the node was found to be lost; for `status_*`, when its last status before the silence arrived.
-            In nanoseconds since the epoch; None if unknown. The events of a loss and of its end have the same value.
+        since_ns: When the node was found to be lost; for `status_*`, when its last status before the silence arrived;
+            None if unknown. The events of a loss and of its end have the same value.
         is_stopped: Only for `node_unreachable`: the node's process is known to have ended.
     """
 
     node_id: str
     reason: str
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     is_stopped: bool = False
 
     def summary(self, event_type: str) -> str:
@@ -320,7 +319,7 @@ class LatencyRise(Struct, frozen=True, gc=False):
         rpc: The kind of RPC, as the server names it.
         peak_ms: The highest average so far, or mean between two messages if the averages are totals.
         usual_ms: The median before the rise.
-        since_ns: When the first high value arrived, in nanoseconds since the epoch.
+        since_ns: When the first high value arrived.
         until_ns: When the first usual value arrived, or else the last high one; None while it lasts.
         is_end_seen: False if the reports ended while the latency was high.
     """
@@ -329,8 +328,8 @@ class LatencyRise(Struct, frozen=True, gc=False):
     rpc: str
     peak_ms: float
     usual_ms: float
-    since_ns: int
-    until_ns: int | None = None
+    since_ns: EpochNs
+    until_ns: EpochNs | None = None
     is_end_seen: bool = False
 
     def summary(self, _event_type: str) -> str:
@@ -355,11 +354,11 @@ class LatencyRise(Struct, frozen=True, gc=False):
 class MonitorSuspended(Struct, frozen=True, gc=False):
     """The body of a `monitor_suspended` event: this machine was asleep, or the program was frozen.
 
-    Nothing was observed from `since_ns` to `until_ns`, both in nanoseconds since the epoch.
+    Nothing was observed from `since_ns` to `until_ns`.
     """
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
 
     def summary(self, _event_type: str) -> str:
         """Return a line like `Helios Desktop was suspended for 12.4 s`."""
@@ -409,14 +408,14 @@ class Event(Struct, frozen=True, gc=False):
     """
 
     type: str
-    at_ns: int
+    at_ns: EpochNs
     timestamp: str
     observer: str
     node: str
     body: Fact
     observation: Observation
     evidence: tuple[Observation, ...] = ()
-    after_ns: int | None = None
+    after_ns: EpochNs | None = None
     completes: "Event | None" = None
     is_pushed: bool = False
 

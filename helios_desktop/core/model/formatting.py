@@ -1,7 +1,7 @@
 """Formats durations, latencies, sizes, counts and times for people: in the window, the terminal, the page and reports.
 
 A no-break space joins a number to its unit, and groups digits. Text for programs (JSON, CSV, pipes, searches) goes
-through `plain_numbers`. An amount that is None or not finite is `UNKNOWN`. Times are nanoseconds since the epoch.
+through `plain_numbers`. An amount that is None or not finite is `UNKNOWN`.
 
 The formats that programs parse, RFC 3339 and Go durations, are in `timestamps.py`.
 """
@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta, tzinfo
 from enum import StrEnum
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 UNKNOWN: Final = "—"
 NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
@@ -157,8 +157,8 @@ def rough_age_text(duration_ns: float) -> str:
     return age_text(duration_ns).partition(" ")[0]
 
 
-def length_text(since_ns: int, until_ns: int) -> str:
-    """Return the length of a period given in epoch nanoseconds, like `3 min 5 s`, or below a second like `40 ms`.
+def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
+    """Return the length of a period, like `3 min 5 s`, or below a second like `40 ms`.
 
     From one second on, both ends are truncated to whole seconds first, so that the length agrees with the times shown.
     """
@@ -214,10 +214,10 @@ def zone_of(zone: Zone) -> tzinfo | None:
     return zone
 
 
-def moment(at_ns: int, zone: Zone) -> datetime:
+def moment(at_ns: EpochNs, zone: Zone) -> datetime:
     """Return an aware `datetime`, truncated to microseconds.
 
-    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     at = datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)
     try:
@@ -226,42 +226,42 @@ def moment(at_ns: int, zone: Zone) -> datetime:
         return at  # Windows has no local time before 1970
 
 
-def zone_label(zone: Zone, at_ns: int) -> str:
+def zone_label(zone: Zone, at_ns: EpochNs) -> str:
     """Return the label beside a time: `UTC`, `UTC+02:00`, or `ago` for relative times.
 
-    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     return "ago" if zone is TimeStyle.RELATIVE else _offset(moment(at_ns, zone), zone)
 
 
-def date_text(at_ns: int, zone: Zone) -> str:
+def date_text(at_ns: EpochNs, zone: Zone) -> str:
     """Return a date like `2026-11-23`.
 
-    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     return f"{moment(at_ns, zone):%Y-%m-%d}"
 
 
-def day_text(at_ns: int, zone: Zone) -> str:
-    """Return a day like `22 Nov`. `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time."""
+def day_text(at_ns: EpochNs, zone: Zone) -> str:
+    """Return a day like `22 Nov`. A `zone` of None is local time."""
     at = moment(at_ns, zone)
     return f"{at.day} {_MONTHS[at.month - 1]}"
 
 
-def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
+def minute_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False) -> str:
     """Return a time in `zone` like `10:31`, or like `22 Nov 10:31` if `with_day`.
 
-    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     day = f"{day_text(at_ns, zone)} " if with_day else ""
     return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
 
-def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
+def time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
     """Return a time like `10:31:00` or `10:31:00.123 UTC`.
 
     Args:
-        at_ns: The time, in nanoseconds since the epoch.
+        at_ns: The time.
         zone: The time zone. None and the relative style are local time.
         digits: The number of digits after the second, from 0 to 9. The rest is truncated.
         with_zone: Append the zone. The hour that occurs twice in autumn always has the offset: `02:15:00+01:00`.
@@ -271,11 +271,11 @@ def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = Fals
     return f"{at:%H:%M:%S}{fraction}" + (f" {_offset(at, zone)}" if with_zone else repeated_offset(at_ns, zone))
 
 
-def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
+def date_time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
     """Return a date and a time like `2026-11-23 10:31:00`.
 
     Args:
-        at_ns: The time, in nanoseconds since the epoch.
+        at_ns: The time.
         zone: The time zone. None and the relative style are local time.
         digits: The number of digits after the second, from 0 to 9.
         with_zone: Append the zone, such as `UTC+02:00`.
@@ -283,11 +283,11 @@ def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool =
     return f"{date_text(at_ns, zone)} {time_text(at_ns, zone, digits=digits, with_zone=with_zone)}"
 
 
-def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
+def log_time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0) -> str:
     """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn.
 
     Args:
-        at_ns: The time, in nanoseconds since the epoch.
+        at_ns: The time.
         zone: The time zone. None and the relative style are local time.
         digits: The number of digits after the second, from 0 to 9.
     """
@@ -295,11 +295,11 @@ def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
     return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
-def row_time_text(at_ns: int, now_ns: int, style: Zone, *, digits: int = 0) -> str:
+def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone, *, digits: int = 0) -> str:
     """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age.
 
     Args:
-        at_ns: The time, in nanoseconds since the epoch.
+        at_ns: The time.
         now_ns: The time that defines today, and from which an age is counted.
         style: The time zone (None for local time), or `TimeStyle.RELATIVE` for an age.
         digits: The number of digits after the second, for a time of today.
@@ -311,40 +311,40 @@ def row_time_text(at_ns: int, now_ns: int, style: Zone, *, digits: int = 0) -> s
     return time_text(at_ns, style, digits=digits)
 
 
-def interval_text(after_ns: int, until_ns: int, zone: Zone) -> str:
+def interval_text(after_ns: EpochNs, until_ns: EpochNs, zone: Zone) -> str:
     """Return an interval: `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ.
 
-    Both ends are in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     text = time_text if date_text(after_ns, zone) == date_text(until_ns, zone) else date_time_text
     return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
 
 
-def offset_s(at_ns: int, zone: Zone) -> int:
-    """Return how many seconds `zone` (None for local time) is ahead of UTC at `at_ns`, in epoch nanoseconds."""
+def offset_s(at_ns: EpochNs, zone: Zone) -> int:
+    """Return how many seconds `zone` (None for local time) is ahead of UTC at `at_ns`."""
     return int((moment(at_ns, zone).utcoffset() or timedelta()).total_seconds())
 
 
-def repeated_offset(at_ns: int, zone: Zone) -> str:
+def repeated_offset(at_ns: EpochNs, zone: Zone) -> str:
     """Return the offset, like `+01:00`, of a time that occurs twice because the clocks go back; otherwise "".
 
-    `at_ns` is in nanoseconds since the epoch. A `zone` of None is local time.
+    A `zone` of None is local time.
     """
     back_ns = (offset_s(at_ns - _DAY_NS, zone) - offset_s(at_ns + _DAY_NS, zone)) * NS
     is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
     return _offset(moment(at_ns, zone), TimeStyle.LOCAL).removeprefix("UTC") if is_repeated else ""
 
 
-def count_days(zone: Zone, *times_ns: int) -> int:
-    """Return on how many different calendar days in `zone` the times fall, given in nanoseconds since the epoch."""
+def count_days(zone: Zone, *times_ns: EpochNs) -> int:
+    """Return on how many different calendar days in `zone` the times fall."""
     return len({moment(at_ns, zone).date() for at_ns in times_ns})
 
 
-def point_text(at_ns: int, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
+def point_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
     """Return a time on a graph: `10:31:00`, `22 Nov 10:31`, or `02:15:00+01:00` in the repeated hour in autumn.
 
     Args:
-        at_ns: The time, in nanoseconds since the epoch.
+        at_ns: The time.
         zone: The time zone. None and the relative style are local time.
         with_day: Begin with the day.
         step_s: The resolution. From 60 on, seconds are left out; below 1, milliseconds are added.
@@ -358,11 +358,11 @@ class TimeFormatter:
 
     Args:
         zone: The time zone; None for local time.
-        since_ns: The start of the report, in nanoseconds since the epoch.
+        since_ns: The start of the report.
         until_ns: The end of the report.
     """
 
-    def __init__(self, zone: tzinfo | None, since_ns: int, until_ns: int) -> None:
+    def __init__(self, zone: tzinfo | None, since_ns: EpochNs, until_ns: EpochNs) -> None:
         self.zone = zone
         self._since_ns = since_ns
         self._until_ns = until_ns
@@ -382,24 +382,24 @@ class TimeFormatter:
             return f"local time ({offsets})" if self.zone is None else offsets
         return f"{name} ({offsets})"
 
-    def moment(self, at_ns: int) -> datetime:
-        """Convert nanoseconds since the epoch to an aware `datetime` in the report's zone."""
+    def moment(self, at_ns: EpochNs) -> datetime:
+        """Convert a time to an aware `datetime` in the report's zone."""
         return moment(at_ns, self.zone)
 
-    def time(self, at_ns: int, digits: int = 3) -> str:
+    def time(self, at_ns: EpochNs, digits: int = 3) -> str:
         """Return a time like `12:03:04.120`, with the date if the report's range spans several days.
 
         If the clocks change within the range, each time has its UTC offset, because one hour occurs twice.
 
         Args:
-            at_ns: The time, in nanoseconds since the epoch.
+            at_ns: The time.
             digits: The number of digits after the second, from 0 to 9.
         """
         text = time_text(at_ns, self.zone, digits=digits, with_zone=self._has_offsets)
         return self.moment(at_ns).strftime(self._date) + text
 
-    def full(self, at_ns: int) -> str:
-        """Format nanoseconds since the epoch in the report's zone, like `2026-11-26 12:03:04.120 UTC`."""
+    def full(self, at_ns: EpochNs) -> str:
+        """Format a time in the report's zone, like `2026-11-26 12:03:04.120 UTC`."""
         return date_time_text(at_ns, self.zone, digits=3, with_zone=True)
 
     def span(self) -> str:
@@ -416,8 +416,8 @@ class TimeFormatter:
             since += f" {_offset(first)}"
         return f"{since} to {end} {_offset(last)}"
 
-    def machine(self, at_ns: int) -> str:
-        """Format nanoseconds since the epoch as RFC 3339, for the `datetime` attribute of HTML."""
+    def machine(self, at_ns: EpochNs) -> str:
+        """Format a time as RFC 3339, for the `datetime` attribute of HTML."""
         return self.moment(at_ns).isoformat(timespec="milliseconds")
 
 

@@ -14,6 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue, Votes
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 class Health(StrEnum):
@@ -81,7 +82,7 @@ class Reason(Struct, frozen=True, gc=False):
         return cls(f"{node} {predicate}.", level, node, evidence, predicate)
 
     @property
-    def at_ns(self) -> int | None:
+    def at_ns(self) -> EpochNs | None:
         """When `evidence` was received, in nanoseconds since the epoch; None without evidence."""
         return None if self.evidence is None else self.evidence.received_ns
 
@@ -90,11 +91,11 @@ class Silence(Struct, frozen=True, gc=False):
     """How the server of a member does not respond to the monitor.
 
     Attributes:
-        gone_ns: If the member is down, it was by this time, in nanoseconds since the epoch.
+        gone_ns: If the member is down, it was by this time.
         is_refused: The server refuses connections. Otherwise it does not answer.
     """
 
-    gone_ns: int
+    gone_ns: EpochNs
     is_refused: bool
 
 
@@ -119,7 +120,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
     role: Role = Role.UNKNOWN
     reachability: Reachability = Reachability.UNKNOWN
     reason: Reason | None = None
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     label: str = ""
     is_begin_seen: bool = True
     is_stopped: bool = False
@@ -127,7 +128,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
     other_role: str = ""
 
     @property
-    def took_part_ns(self) -> int | None:
+    def took_part_ns(self) -> EpochNs | None:
         """When an unreachable or partitioned member last took part in the cluster, in nanoseconds since the epoch.
 
         None if the member still takes part, was never seen to take part, or the time is unknown.
@@ -175,8 +176,8 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     text: str
     level: Health = Health.DEGRADED
     evidence: Observation | None = None
-    since_ns: int | None = None
-    until_ns: int | None = None
+    since_ns: EpochNs | None = None
+    until_ns: EpochNs | None = None
     is_probable: bool = False
     detail: str = ""
     value: float | None = None
@@ -215,12 +216,12 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     level: Health = Health.UNKNOWN
     headline: str = "Unknown"
     detail: str = "Waiting for the first status."
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     writes: Writes = Writes.UNKNOWN
     writes_text: str = "It is unknown whether writes work."
     has_leader: bool | None = None
     leader: str | None = None
-    leader_since_ns: int | None = None
+    leader_since_ns: EpochNs | None = None
     term: int | None = None
     votes: Votes | None = None
     tolerance: int | None = None

@@ -11,7 +11,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence, sorted_names
-from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
@@ -50,9 +50,9 @@ class Outage(Struct, frozen=True, gc=False):
         earlier_ns: How long before `began_ns` the outage can have begun, within the uncertain end of the previous one.
     """
 
-    began_ns: tuple[int, int]
+    began_ns: tuple[EpochNs, EpochNs]
     lasted_ns: int
-    ended_ns: int | None = None
+    ended_ns: EpochNs | None = None
     is_leaderless: bool = False
     is_proved: bool = True
     is_begin_seen: bool = True
@@ -203,8 +203,6 @@ class Votes(Struct, frozen=True, gc=False):
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """Something that was observed during an incident. An incident keeps one clue of each `kind` per member.
 
-    Points in time are in nanoseconds since the epoch.
-
     Attributes:
         kind: The name of the rule, with a suffix after `:` if the rule finds several kinds; or a `*_CLUE` constant.
         node: The member; "" for the cluster.
@@ -218,7 +216,7 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     kind: str
     node: str = ""
-    at_ns: int = 0
+    at_ns: EpochNs = 0
     text: str = ""
     message: Observation | None = None
     value: float = 0
@@ -233,8 +231,6 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
     """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
-
-    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         is_probable: The cause is uncertain, because another cause would look the same.
@@ -255,12 +251,12 @@ class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_de
     is_past: bool = False
     """The trouble was found when it was already over, as a restart is by the next uptime."""
 
-    since_ns: int
+    since_ns: EpochNs
     """When the trouble began, according to its rule."""
-    until_ns: int
+    until_ns: EpochNs
     """Until when the trouble is known to have lasted; at least `since_ns`."""
-    found_ns: int
-    last_ns: int
+    found_ns: EpochNs
+    last_ns: EpochNs
     """When the rule last fired. `found_ns` is when it first fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
     """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
@@ -293,8 +289,6 @@ class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_de
 class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """What was wrong with one member, or with the cluster if `node` is "": the spans of a cause and of its symptoms.
 
-    Points in time are in nanoseconds since the epoch.
-
     Attributes:
         cause: The name of a rule. A recording can name a rule that this version does not have.
         node: The affected member.
@@ -313,8 +307,8 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     cause: str
     node: str = ""
-    since_ns: int
-    until_ns: int | None = None
+    since_ns: EpochNs
+    until_ns: EpochNs | None = None
     severity: Severity = Severity.WARNING
     ending: Ending | None = None
     is_probable: bool = False
@@ -380,13 +374,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     subject: str
     """What the incident is about, with a suffix if needed to make it unique among open incidents. Part of `key`."""
-    opened_ns: int
+    opened_ns: EpochNs
     is_closed: bool = False
     is_logged: bool = False
     """The incident is known from logs, and not from a monitor."""
 
     # What was observed. It is only ever added to.
-    active_ns: int = 0
+    active_ns: EpochNs = 0
     """The last time at which a span or an outage was open."""
     spans: Annotated[tuple[Span, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
@@ -460,7 +454,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.spans)])
 
     @property
-    def since_ns(self) -> int:
+    def since_ns(self) -> EpochNs:
         """When the first fault or outage began, in epoch nanoseconds. It can change while the incident is open."""
         return min([self.faults[0].since_ns, *(outage.began_ns[1] for outage in self.outages[:1])])
 
@@ -470,7 +464,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.faults[0].is_begin_seen
 
     @property
-    def over_ns(self) -> int | None:
+    def over_ns(self) -> EpochNs | None:
         """When the last fault or outage ended, in nanoseconds since the epoch; None while any trouble lasts."""
         ends_ns = [*(fault.until_ns for fault in self.faults), *(outage.ended_ns for outage in self.outages)]
         if not self.is_closed and (None in ends_ns or any(span.is_lasting for span in self.spans)):
@@ -478,12 +472,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max(filter(None, ends_ns), default=self.since_ns)
 
     @property
-    def until_ns(self) -> int | None:
+    def until_ns(self) -> EpochNs | None:
         """When the last fault or outage ended, in nanoseconds since the epoch; None while the incident is open."""
         return self.over_ns if self.is_closed else None
 
     @property
-    def back_ns(self) -> int | None:
+    def back_ns(self) -> EpochNs | None:
         """When the trouble of an incident that is still open seemed to end, in nanoseconds since the epoch.
 
         None while any fault or outage lasts, and once the incident is closed (see `until_ns`).
@@ -501,7 +495,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
     @property
-    def worst_ns(self) -> int:
+    def worst_ns(self) -> EpochNs:
         """The middle of the longest outage, or else of the main fault, since the Unix epoch."""
         if (outage := self.outage) is not None and outage.shortest_ns:
             return outage.began_ns[1] + outage.shortest_ns // 2
@@ -512,7 +506,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """How many outages there were."""
         return len(self.outages) + self.unlisted_outages
 
-    def lasted_until_ns(self, found_ns: int) -> int:
+    def lasted_until_ns(self, found_ns: EpochNs) -> EpochNs:
         """Return the time until which the incident is known to have lasted; never before `since_ns`.
 
         The argument and the result are in nanoseconds since the epoch.
@@ -524,7 +518,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
 
-    def cut_off(self, found_ns: int) -> Self:
+    def cut_off(self, found_ns: EpochNs) -> Self:
         """Return a closed copy of the incident, for a recording that stopped at `found_ns` (epoch nanoseconds).
 
         Faults that still lasted end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
@@ -542,7 +536,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         )
         return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
 
-    def faults_of(self, node: str, since_ns: int, until_ns: int) -> list[Fault]:
+    def faults_of(self, node: str, since_ns: EpochNs, until_ns: EpochNs) -> list[Fault]:
         """Return the faults of `node` ("" for the cluster) that overlap the range from `since_ns` to `until_ns`.
 
         Both times are in nanoseconds since the epoch. A fault that only touches an end of the range is left out.

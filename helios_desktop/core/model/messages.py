@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
 from helios_desktop.core.model.sentences import name_order, plural, sorted_names
-from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
+from helios_desktop.core.model.timestamps import EpochNs, format_duration, parse_duration, parse_timestamp, parse_unix
 
 _NS_PER_MS: Final = 1_000_000
 MAX_INT64: Final = 2**63 - 1
@@ -84,8 +84,8 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
     leader_id: Text | None = None
 
     @property
-    def at_ns(self) -> int | None:
-        """The time in nanoseconds since the epoch; None if it is unknown."""
+    def at_ns(self) -> EpochNs | None:
+        """The time; None if it is unknown."""
         reported_ns = parse_timestamp(self.timestamp)
         return reported_ns if reported_ns is not None else parse_unix(self.timestamp_unix)
 

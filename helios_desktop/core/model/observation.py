@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
 
 STATUS_PERIOD_S: Final = 5.0
 """How often a Helios gateway sends a status (guide, "Status Update")."""
@@ -52,7 +52,7 @@ class Observation(Struct, frozen=True, gc=False):
     Attributes:
         observer: The name of the gateway's session: the node in `?node=`, otherwise host:port; `MONITOR` for a tick.
         epoch: The number of the connection, from 1 on; 0 before the first.
-        received_ns: Wall clock, in nanoseconds since the Unix epoch. It never falls within one recording session.
+        received_ns: The wall-clock time, as `EpochNs`. It never falls within one recording session.
         kind: What the text is.
         text: The raw text, not decoded.
         source: For a REST response, the method, path and query, without any secret; for a log, `file:line`.
@@ -229,7 +229,7 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The text of a CONNECTION observation. Points in time are in nanoseconds since the epoch.
+    """The text of a CONNECTION observation.
 
     Attributes:
         phase: The new phase.
@@ -250,8 +250,8 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     cause: Cause = Cause.NONE
     detail: str = ""
     attempt: int = 0
-    retry_at_ns: int | None = None
-    token_expires_at_ns: int | None = None
+    retry_at_ns: EpochNs | None = None
+    token_expires_at_ns: EpochNs | None = None
     login_path: str = ""
     source: str = ""
     node: str | None = None
@@ -264,13 +264,13 @@ _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode
 _encode = msgspec.json.Encoder().encode
 
 
-def connection_observation(observer: str, epoch: int, received_ns: int, change: ConnectionChange) -> Observation:
+def connection_observation(observer: str, epoch: int, received_ns: EpochNs, change: ConnectionChange) -> Observation:
     """Return an observation of a changed connection.
 
     Args:
         observer: The name of the session, as in `Observation`.
         epoch: The number of the connection, from 1 on; 0 before the first.
-        received_ns: The time of the change, in nanoseconds since the Unix epoch.
+        received_ns: The time of the change.
         change: Becomes the text of the observation, as JSON.
     """
     return Observation(observer, epoch, received_ns, Kind.CONNECTION, _encode(change).decode())
@@ -300,11 +300,11 @@ class ClockChange(Struct, frozen=True, gc=False):
 _decode_clock_change = msgspec.json.Decoder(ClockChange).decode
 
 
-def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
+def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation:
     """Return the observation that a second has passed. It is recorded, so that a replay shows the same timeouts.
 
     Args:
-        at_ns: The current time in nanoseconds since the epoch, after any correction of the clock.
+        at_ns: The current time, after any correction of the clock.
         clock_change: How the clock was corrected since the last tick; None if it was not.
     """
     return Observation(MONITOR, 0, at_ns, Kind.TICK, "" if clock_change is None else _encode(clock_change).decode())

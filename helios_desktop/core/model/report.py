@@ -27,7 +27,7 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
 )
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown, ToolAccess
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 T = TypeVar("T")
 
@@ -81,8 +81,8 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
     observation: Observation
 
     @property
-    def at_ns(self) -> int:
-        """When the value was received, in nanoseconds since the epoch."""
+    def at_ns(self) -> EpochNs:
+        """When the value was received."""
         return self.observation.received_ns
 
 
@@ -179,7 +179,7 @@ class Alarm(Struct, frozen=True, gc=False):
 
 
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's position in Raft. None means unknown. Points in time are in nanoseconds since the epoch.
+    """A member's position in Raft. None means unknown.
 
     Attributes:
         after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
@@ -198,8 +198,8 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         version: The version of the member's software; "" if unknown.
     """
 
-    after_ns: int
-    at_ns: int
+    after_ns: EpochNs
+    at_ns: EpochNs
     role: Role = Role.UNKNOWN
     term: int | None = None
     leader: str | None = None
@@ -234,8 +234,6 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
     """The requests of a member to one peer since the member started.
 
-    Points in time are in nanoseconds since the epoch.
-
     Attributes:
         at_ns: The time of the report.
         answered: The number of requests that got a response.
@@ -244,7 +242,7 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
         fastest_ms: The peer's best known time for any request.
     """
 
-    at_ns: int
+    at_ns: EpochNs
     answered: BoundedInt
     failed: BoundedInt
     typical_ms: float
@@ -253,8 +251,6 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     """What a member reports about the messages from a peer from which it expects some.
-
-    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         contact_ns: A message arrived at this time or later; None if no message is known.
@@ -265,12 +261,12 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
         refused_ns: When a report last had new refusals among these errors.
     """
 
-    contact_ns: int | None = None
-    quiet_ns: int | None = None
+    contact_ns: EpochNs | None = None
+    quiet_ns: EpochNs | None = None
     is_failing: bool = False
     counts: tuple[RequestCounts, ...] = ()
     errors: int = 0
-    refused_ns: int | None = None
+    refused_ns: EpochNs | None = None
 
 
 class DiskWrites(Struct, frozen=True, gc=False):
@@ -290,7 +286,7 @@ class DiskWrites(Struct, frozen=True, gc=False):
 
 
 class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's own metrics. None means unknown. Points in time are in nanoseconds since the epoch.
+    """A member's own metrics. None means unknown.
 
     Attributes:
         at_ns: The time of the measurement.
@@ -332,8 +328,8 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
         backup_parts: The number of parts of backups sent to clients.
     """
 
-    at_ns: int
-    since_ns: int | None = None
+    at_ns: EpochNs
+    since_ns: EpochNs | None = None
     delay_ms: float = 0.0
     pending: int = 0
     failed: int = 0
@@ -343,7 +339,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     late_heartbeats: int = 0
     sent_bytes: int = 0
     links: int | None = None
-    links_since_ns: int | None = None
+    links_since_ns: EpochNs | None = None
     size_bytes: int | None = None
     used_bytes: int | None = None
     quota_bytes: int | None = None
@@ -385,14 +381,14 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
     `revision` is as in `MemberStatus`, and the other fields are as in `Measurement`. None means unknown.
 
     Attributes:
-        at_ns: The time of the sample, in nanoseconds since the epoch.
+        at_ns: The time of the sample.
         size_bytes: The size of the database file.
         used_bytes: The part of the file that has data.
         memory_bytes: The resident memory of the process.
     """
 
     revision: int | None
-    at_ns: int
+    at_ns: EpochNs
     size_bytes: int | None
     used_bytes: int | None
     keys: int | None
@@ -404,8 +400,6 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
 class PeerRoundTrip(Struct, frozen=True, gc=False):
     """The average round trip to a peer, as a member has measured it.
 
-    Points in time are in nanoseconds since the epoch.
-
     Attributes:
         ms: The latest value.
         before_ms: The previous value, about 30 s earlier; 0 if unknown.
@@ -416,7 +410,7 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
     ms: float
     before_ms: float
     usual_ms: float
-    first_ns: int = 0
+    first_ns: EpochNs = 0
 
 
 class Certificate(Struct, frozen=True, gc=False):
@@ -448,20 +442,18 @@ class Restart(Struct, frozen=True, gc=False):
     """A restart of a member's process.
 
     Attributes:
-        after_ns: The restart happened later than this time, in nanoseconds since the Unix epoch.
+        after_ns: The restart happened later than this time.
         old_uptime_ns: The uptime before the restart; None if unknown.
         new_uptime_ns: The uptime after the restart; None if unknown.
     """
 
-    after_ns: int
+    after_ns: EpochNs
     old_uptime_ns: int | None = None
     new_uptime_ns: int | None = None
 
 
 class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """A problem that a source has diagnosed from data that no health rule reads. It holds until it is withdrawn.
-
-    Points in time are in nanoseconds since the epoch.
 
     `variant`, `is_lost` and `outage` are only for a source with `Capabilities.has_hindsight`.
 
@@ -484,7 +476,7 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     nodes: tuple[str, ...] = ()
     text: str
     evidence: tuple[Observation, ...] = ()
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     is_probable: bool = False
     severity: Severity = Severity.WARNING
     detail: str = ""
@@ -496,8 +488,6 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
 
 class MemberReport(Struct, frozen=True, gc=False):
     """Everything that one server has reported about its member. A part that did not change stays the same object.
-
-    Points in time are in nanoseconds since the epoch.
 
     Attributes:
         node: The member's id; None until it is known, which can be before the first status.
@@ -549,15 +539,15 @@ class MemberReport(Struct, frozen=True, gc=False):
     measured: Observation | None = None
     trend: tuple[Usage, ...] = ()
     round_trips: Mapping[str, Sourced[PeerRoundTrip]] = MappingProxyType({})
-    started_ns: Sourced[int] | None = None
+    started_ns: Sourced[EpochNs] | None = None
     restart: Sourced[Restart] | None = None
     latency: Sourced[Latency] | None = None
     uptime: Sourced[Uptime] | None = None
     uptime_history: Sourced[UptimeHistory] | None = None
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
-    lacking_metrics_ns: Mapping[str, int] = MappingProxyType({})
-    """The `metrics` that the latest message left out: maps each name to its last arrival, in epoch nanoseconds."""
+    lacking_metrics_ns: Mapping[str, EpochNs] = MappingProxyType({})
+    """The `metrics` that the latest message left out: maps each name to its last arrival."""
     means: dict[str, float] | None = None
     """The `Metric.mean` of each histogram or summary by name, from the last message with a mean; None before that."""
     certificate: Sourced[Certificate] | None = None
@@ -587,8 +577,8 @@ class MemberReport(Struct, frozen=True, gc=False):
         return self.stopped or max(found, key=lambda observation: observation.received_ns, default=None)
 
     @property
-    def reported_ns(self) -> int:
-        """When `last_report` was received, in nanoseconds since the epoch; 0 if there is no report."""
+    def reported_ns(self) -> EpochNs:
+        """When `last_report` was received; 0 if there is no report."""
         if self.stopped is not None:
             return self.stopped.received_ns
         return max(0 if self.role is None else self.role.at_ns, 0 if self.status is None else self.status.at_ns)

@@ -11,7 +11,10 @@ import re
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import lru_cache
-from typing import Final
+from typing import Final, TypeAlias
+
+EpochNs: TypeAlias = int
+"""A point in time, in nanoseconds since the Unix epoch. A duration is a plain `int`."""
 
 _RFC3339 = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?:([Zz])|([+-])(\d\d):?(\d\d))\Z", re.ASCII
@@ -22,8 +25,8 @@ ZERO_TIME_S = -62_135_596_800
 """Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
 
 
-def parse_timestamp(text: str) -> int | None:
-    """Return nanoseconds since the epoch; None for Go's zero time, and if the text is not RFC 3339 with an offset."""
+def parse_timestamp(text: str) -> EpochNs | None:
+    """Parse a timestamp. Return None for Go's zero time, and if the text is not RFC 3339 with an offset."""
     match = _RFC3339.match(text.strip())
     if match is None:
         return None
@@ -49,11 +52,8 @@ def parse_unix(unix_s: int | None) -> int | None:
     return None if unix_s is None or unix_s <= ZERO_TIME_S else unix_s * NS
 
 
-def format_timestamp(at_ns: int, digits: int = 9) -> str:
-    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second.
-
-    `at_ns` is in nanoseconds since the epoch.
-    """
+def format_timestamp(at_ns: EpochNs, digits: int = 9) -> str:
+    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second."""
     seconds, fraction = divmod(at_ns, NS)
     # Not `fromtimestamp`, which ends in the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
@@ -136,6 +136,6 @@ def _fraction(number: int, size: int) -> str:
     return f"{whole}.{str(rest).rjust(len(str(size)) - 1, '0').rstrip('0')}"
 
 
-def timestamp_or_none(at_ns: int | None) -> str | None:
-    """Format nanoseconds since the epoch as RFC 3339 in UTC; None for None."""
+def timestamp_or_none(at_ns: EpochNs | None) -> str | None:
+    """Format a time as RFC 3339 in UTC; None for None."""
     return None if at_ns is None else format_timestamp(at_ns)

@@ -9,11 +9,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Kind, Observation, connection_change, connection_observation
 from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.portable import elapsed_ns
 
 
-def make_clock(wall_ns: Callable[[], int] = time.time_ns) -> Callable[[], int]:
-    """Return a function that returns the time in epoch nanoseconds.
+def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], EpochNs]:
+    """Return a function that returns the time.
 
     It starts with the time of `wall_ns`, and continues while the machine sleeps. Later corrections of `wall_ns` do not
     affect it; `Monitor` adopts them.
@@ -72,21 +73,21 @@ class Clock:
     Setting the system's time does not affect `now_ns`. It jumps only if the monitor changes `shift_ns`.
 
     Args:
-        steady_ns: Returns epoch nanoseconds, and never jumps; see `make_clock`.
-        wall_ns: Returns the system's time in epoch nanoseconds.
+        steady_ns: Returns the time, and never jumps; see `make_clock`.
+        wall_ns: Returns the system's time.
 
     Attributes:
         shift_ns: What is added to the steady clock.
         min_time_ns: No observation gets an earlier time, since time never goes back within a run.
     """
 
-    def __init__(self, steady_ns: Callable[[], int], wall_ns: Callable[[], int]) -> None:
+    def __init__(self, steady_ns: Callable[[], EpochNs], wall_ns: Callable[[], EpochNs]) -> None:
         self.steady_ns = steady_ns
         self.wall_ns = wall_ns
         self.shift_ns = self.min_time_ns = 0
 
-    def now_ns(self) -> int:
-        """Return the current time in epoch nanoseconds: the steady clock plus `shift_ns`."""
+    def now_ns(self) -> EpochNs:
+        """Return the current time: the steady clock plus `shift_ns`."""
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:

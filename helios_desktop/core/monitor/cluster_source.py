@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 class ClusterSource(Protocol):
@@ -44,8 +45,8 @@ class ClusterSource(Protocol):
     def recording(self) -> RecordingStatus | None:
         """Return the status of the recording; None if there is none."""
 
-    def now_ns(self) -> int:
-        """Return the time that is shown, in epoch nanoseconds: the current time, or the position of a replay."""
+    def now_ns(self) -> EpochNs:
+        """Return the time that is shown: the current time, or the position of a replay."""
 
 
 def environment_of(cluster: ClusterSource) -> str:

@@ -17,7 +17,7 @@ from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Observ
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural, sorted_names
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
     CheckStep,
@@ -57,13 +57,13 @@ MAX_CLOCK_SKEW_MS: Final = 1_000
 
 @asynccontextmanager
 async def prepare_steps(
-    endpoint: Endpoint, now_ns: Callable[[], int], *, watch_s: float, status_s: float
+    endpoint: Endpoint, now_ns: Callable[[], EpochNs], *, watch_s: float, status_s: float
 ) -> AsyncIterator[Steps]:
     """Prepare the steps of the connection check for one server. Leaving the context closes their connections.
 
     Args:
         endpoint: The server. If it has a login, its token is ignored, so that the password is tested.
-        now_ns: Returns the time in epoch nanoseconds.
+        now_ns: Returns the time.
         watch_s: How long to count messages; 0 skips that step.
         status_s: How long to wait for the first status.
 
@@ -122,12 +122,12 @@ async def try_address(address: Address) -> Verdict:
     return ok(f"{address.host} is {peer[0]}; port {address.port} is open.")
 
 
-async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
+async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
     """Open a TLS connection, check the server's certificate, and close the connection.
 
     Args:
         endpoint: The server and its TLS settings. The step is skipped if its address is not encrypted.
-        now_ns: The current time in epoch nanoseconds, to compare with the certificate's expiry.
+        now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
         A failed verdict on a network or TLS error, or after `CONNECT_TIMEOUT_S`; a warning if verification is off.
@@ -154,12 +154,12 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
     return _about_certificate(f"{version} with a trusted certificate", certificate, now_ns)
 
 
-async def try_client_certificate(endpoint: Endpoint, now_ns: int) -> Verdict:
+async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
     """Connect to a server to check that it accepts the client certificate, or needs none.
 
     Args:
         endpoint: The server and its TLS settings.
-        now_ns: The current time in epoch nanoseconds, to compare with the certificate's expiry.
+        now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
         A failed verdict on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
@@ -184,7 +184,7 @@ class WatchedSession:
 
     Args:
         endpoint: The server.
-        now_ns: Returns the time in epoch nanoseconds.
+        now_ns: Returns the time.
         at_end: The stack that stops the session.
 
     Attributes:
@@ -195,7 +195,7 @@ class WatchedSession:
         last_error: The last error that the server pushed, or what was wrong with a message; "" for none.
     """
 
-    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], int], at_end: AsyncExitStack) -> None:
+    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], EpochNs], at_end: AsyncExitStack) -> None:
         self.endpoint = endpoint
         self.now_ns = now_ns
         self.state = ClusterState(now_ns=now_ns())

@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from msgspec.structs import asdict
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.check_results import (
     STATUS_WITHIN_S,
     WATCH_S,
@@ -27,7 +27,7 @@ async def check(
     config: ClusterConfig,
     address: Address,
     *,
-    now_ns: Callable[[], int],
+    now_ns: Callable[[], EpochNs],
     watch_s: float = WATCH_S,
     status_within_s: float = STATUS_WITHIN_S,
 ) -> AsyncGenerator[CheckResult, None]:
@@ -40,7 +40,7 @@ async def check(
     Args:
         config: The cluster, with its credentials and TLS settings.
         address: The server to test.
-        now_ns: Returns the time in epoch nanoseconds, and must never go back.
+        now_ns: Returns the time, and must never go back.
         watch_s: How long to count messages after the first status; 0 skips that step.
         status_within_s: How long to wait for the first status.
 

@@ -27,7 +27,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import Clock, shifted
 
 MAX_BATCH: Final = 64
@@ -65,13 +65,13 @@ class FeedOwner(Protocol):
     def fail(self, error: Exception) -> None:
         """Make the monitor's `run` fail with this error. If `run` is not running, the error is raised here."""
 
-    def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: int) -> None:
+    def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: EpochNs) -> None:
         """Continue with another state, in a new run of the recording.
 
         Args:
             state: The new state.
             series: The new data of the graphs.
-            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
+            ended_ns: When the previous run ended, by that run's clock.
         """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:

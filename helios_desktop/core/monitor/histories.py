@@ -23,7 +23,7 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
 from helios_desktop.core.journal.retention import delete_before
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.state_at import run_ends
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -81,7 +81,7 @@ class History:
         path: The file.
         key: Whose history it is, with the addresses of its last run. It is empty if that cannot be read.
         about: The journal's table `meta`, as far as it can be read.
-        first_ns: When its oldest observation was received, in epoch nanoseconds; 0 if it has none.
+        first_ns: When its oldest observation was received; 0 if it has none.
         last_ns: When its last observation was received; 0 if it has none. With an `error`, when it was last written.
         error: Why it cannot be read, as sentences with its path; "" if it can.
     """
@@ -89,8 +89,8 @@ class History:
     path: Path
     key: ClusterKey
     about: Mapping[str, str]
-    first_ns: int = 0
-    last_ns: int = 0
+    first_ns: EpochNs = 0
+    last_ns: EpochNs = 0
     error: str = ""
 
 
@@ -151,7 +151,7 @@ def read_last_seen(path: Path) -> LastSeen | None:
     return None
 
 
-def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
+def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
     """Delete old data from the histories that are not being recorded. Call this in a thread.
 
     The system's clock may be wrong. So a date counts only after an hour was recorded with it, and not while servers
@@ -159,7 +159,7 @@ def apply_retention(folder: Path, now_ns: int, age_s: float) -> None:
 
     Args:
         folder: The folder of the journals.
-        now_ns: The current time, in epoch nanoseconds.
+        now_ns: The current time.
         age_s: The age above which data is deleted.
     """
     histories = [history for history in list_histories(folder) if not (history.error or is_set_aside(history.path))]

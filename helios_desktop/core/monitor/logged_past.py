@@ -8,6 +8,7 @@ from itertools import chain
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.cluster_check import keep_logins, release_logins_later
 from helios_desktop.core.sources.registry import LIVE_SOURCES, member_source
 from helios_desktop.core.sources.source import FilesError, MemberSource, OnProgress
@@ -21,13 +22,13 @@ class _LoggedPast:
 
 
 async def with_logged_past(
-    config: ClusterConfig, since_ns: int, tasks: Tasks, on_progress: OnProgress
+    config: ClusterConfig, since_ns: EpochNs, tasks: Tasks, on_progress: OnProgress
 ) -> ClusterConfig:
     """Read the logs of a cluster's members, so that a monitor can begin with their contents.
 
     Args:
         config: The cluster.
-        since_ns: The time from which to read, in epoch nanoseconds.
+        since_ns: The time from which to read.
         tasks: Gets the task that keeps the SSH logins for the monitor, so that the user is asked only once.
         on_progress: Is called with the bytes read, and the total or 0 if unknown. It can raise to cancel.
 

@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.report import safe_name
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.allowance import (
     MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
@@ -69,7 +69,7 @@ class MemberSessions:
 
     Args:
         owner: The monitor.
-        steady_ns: Returns epoch nanoseconds, by a clock that is never set.
+        steady_ns: Returns the time, by a clock that is never set.
         rng: The source of jitter for retries.
         phase_ns: Sessions poll this long after each multiple of their period.
         refused: The passwords that must not be sent again.
@@ -84,7 +84,7 @@ class MemberSessions:
         self,
         owner: SessionOwner,
         *,
-        steady_ns: Callable[[], int],
+        steady_ns: Callable[[], EpochNs],
         rng: random.Random,
         phase_ns: int,
         refused: RefusedPasswords,
@@ -390,12 +390,12 @@ class MemberSessions:
                 session.poll(messages_to_poll(self._owner.state, observer, now_ns), histograms_of(observer))
 
 
-def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
+def internal_error(error: Exception, now_ns: EpochNs, pause_s: float) -> ConnectionChange:
     """Return the backoff of a connection that an unexpected exception has ended.
 
     Args:
         error: The exception, which is named in the detail.
-        now_ns: The current time in epoch nanoseconds, by the sessions' steady clock (`make_clock`).
+        now_ns: The current time, by the sessions' steady clock (`make_clock`).
         pause_s: The time until the next attempt.
     """
     return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))

@@ -45,7 +45,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import Clock
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
@@ -91,7 +91,7 @@ class Monitor:
 
     Args:
         config: How to connect.
-        now_ns: Returns epoch nanoseconds by a clock that is never set (`make_clock`), for timeouts.
+        now_ns: Returns the time by a clock that is never set (`make_clock`), for timeouts.
         rng: The source of jitter for polls and retries.
         appender: The open journal, which `close_recording` closes; None to record nothing.
         refused: The refused passwords that all monitors of the program share; None not to share them.
@@ -113,11 +113,11 @@ class Monitor:
         self,
         config: ClusterConfig,
         *,
-        now_ns: Callable[[], int],
+        now_ns: Callable[[], EpochNs],
         rng: random.Random,
         appender: JournalAppender | None = None,
         refused: RefusedPasswords | None = None,
-        wall_ns: Callable[[], int] | None = None,
+        wall_ns: Callable[[], EpochNs] | None = None,
         fetch_history: HistoryFetcher | None = None,
         folder: Path | None = None,
         last_seen: LastSeen | None = None,
@@ -161,8 +161,8 @@ class Monitor:
         self._continued: set[str] = set()
         """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
-    def now_ns(self) -> int:
-        """Return the current time in epoch nanoseconds. Corrections of the system's clock apply from the next tick."""
+    def now_ns(self) -> EpochNs:
+        """Return the current time. Corrections of the system's clock apply from the next tick."""
         return self.clock.now_ns()
 
     @property
@@ -475,8 +475,8 @@ class Monitor:
         self,
         state: ClusterState,
         series: SeriesStore,
-        ended_ns: int,
-        history_since_ns: int | None = None,
+        ended_ns: EpochNs,
+        history_since_ns: EpochNs | None = None,
     ) -> None:
         """Continue with another state and an empty event log, in a new run of the recording.
 
@@ -485,7 +485,7 @@ class Monitor:
         Args:
             state: The new state.
             series: The new data of the graphs.
-            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
+            ended_ns: When the previous run ended, by that run's clock.
             history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
         """
         first_event = self.log.end

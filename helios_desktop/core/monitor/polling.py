@@ -7,14 +7,14 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import MESSAGE_TYPES
 from helios_desktop.core.model.messages import Body, CustomMetrics, Status, UptimeHistory
 from helios_desktop.core.model.observation import RECEIVING, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
 PUSH_TIMEOUT_NS: Final = 30 * NS
 """Three times the slowest period: a topic that was pushed within this time need not be polled."""
 
 
-def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[Body]]:
+def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:
     """Return the types of messages to poll at a gateway, because they are subscribed to but not pushed.
 
     A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
@@ -24,7 +24,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
     Args:
         state: The cluster's current state.
         observer: The gateway. The result is empty unless its connection is receiving data.
-        now_ns: The current time in epoch nanoseconds, from `Monitor.now_ns`.
+        now_ns: The current time, from `Monitor.now_ns`.
     """
     if observer.connection.phase not in RECEIVING or observer.connection.opened_ns is None:
         return frozenset()

@@ -22,7 +22,7 @@ from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.histories import History, choose_history, key_of, read_last_seen
 from helios_desktop.core.monitor.monitor import Monitor
@@ -34,12 +34,12 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 
-def describe_run(config: ClusterConfig, now_ns: int) -> RunInfo:
+def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
     """Return the `RunInfo` for a `JournalAppender` that records a cluster.
 
     Args:
         config: The cluster. If it has a `past`, the run starts when that past begins.
-        now_ns: The current time in epoch nanoseconds, at which the run starts otherwise.
+        now_ns: The current time, at which the run starts otherwise.
     """
     about = _names(config) | {"remarks": "\n".join(config.remarks)}
     return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
@@ -60,7 +60,7 @@ LOCK_POLL_S: Final = 1.0
 async def watch(
     config: ClusterConfig,
     folder: Path,
-    now_ns: Callable[[], int],
+    now_ns: Callable[[], EpochNs],
     on_monitor: Callable[[Monitor], None],
     on_message: Callable[[str], None],
     limits: Callable[[], RetentionLimits] = RetentionLimits,
@@ -71,7 +71,7 @@ async def watch(
     Args:
         config: The cluster.
         folder: The folder of the journals. An existing history of the cluster is continued.
-        now_ns: Returns the system's time in epoch nanoseconds.
+        now_ns: Returns the system's time.
         on_monitor: Is called with each new monitor: at the start, and when another process releases the journal.
         on_message: Is called with a sentence for the user if another process is recording the cluster.
         limits: Returns the current retention limits. The writer's thread calls it.
@@ -168,14 +168,14 @@ async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
             await asyncio.sleep(LOCK_POLL_S)
 
 
-def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
+def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path:
     """Return the path for the first journal of a cluster: by the id of a saved cluster, or else by its first address.
 
     Args:
         config: The cluster.
         folder: The folder of the journals.
-        now_ns: The current time in epoch nanoseconds. Only the demo needs it: each start is another cluster, so its
-            journal is named by the time.
+        now_ns: The current time. Only the demo needs it: each start is another cluster, so its journal is named by the
+            time.
     """
     if config.saved_id:
         return folder / f"{key_of(config).owner}{SUFFIX}"

@@ -19,6 +19,7 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.saving import insert
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import MAX_RECORDING_NS, Download
@@ -68,8 +69,8 @@ def _close_gap(journal: Path, gap: RecordingGap) -> None:
         Writer(connection).delete_gap(gap)
 
 
-def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:
-    """Split [since_ns, until_ns) at full hours, and yield each (start, end) in epoch nanoseconds, newest first."""
+def split_hours(since_ns: EpochNs, until_ns: EpochNs) -> Iterator[tuple[EpochNs, EpochNs]]:
+    """Split [since_ns, until_ns) at full hours, and yield each (start, end), newest first."""
     end_ns = until_ns
     while end_ns > since_ns:
         start_ns = max(since_ns, (end_ns - 1) // MAX_RECORDING_NS * MAX_RECORDING_NS)
@@ -77,12 +78,12 @@ def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:
         end_ns = start_ns
 
 
-async def download_part(download: Download, start_ns: int, end_ns: int, path: Path) -> bool:
+async def download_part(download: Download, start_ns: EpochNs, end_ns: EpochNs, path: Path) -> bool:
     """Download one part of a gateway's recording, and retry after temporary failures.
 
     Args:
         download: Makes one attempt.
-        start_ns: The start in epoch nanoseconds, as from `split_hours`.
+        start_ns: The start, as from `split_hours`.
         end_ns: The exclusive end, at most `MAX_RECORDING_NS` later.
         path: The file to write. After an error, the caller must delete it.
 

@@ -15,6 +15,7 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError, op
 from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
@@ -72,13 +73,13 @@ class Opener:
         self._copies = 0
 
     async def open(
-        self, path: Path, now_ns: int, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
+        self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
     ) -> tuple[Replay, str]:
         """Open a recording for replay, positioned shortly after its first leader is known.
 
         Args:
             path: The recording or journal.
-            now_ns: The current time in epoch nanoseconds, for the manifest of a copy.
+            now_ns: The current time, for the manifest of a copy.
             reanalyzes: Derive all events again with this version's rules, in a copy.
             run: Runs the slow part in a thread. The default shows no progress.
 

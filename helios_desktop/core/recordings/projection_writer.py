@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.projection import ClusterProjection
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
@@ -48,13 +49,17 @@ class ProjectionWriter:
         self._recorded, self.checkpoint_ns = versions(self._projection.series), self._projection.state.now_ns
 
     def begin_run(
-        self, projection: ClusterProjection, ended_ns: int, history_since_ns: int | None, about: Mapping[str, str]
+        self,
+        projection: ClusterProjection,
+        ended_ns: EpochNs,
+        history_since_ns: EpochNs | None,
+        about: Mapping[str, str],
     ) -> None:
         """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
 
         Args:
             projection: The projection to record from now on.
-            ended_ns: When the previous run ended, in epoch nanoseconds by that run's clock.
+            ended_ns: When the previous run ended, by that run's clock.
             history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
             about: Entries for the journal's table `meta`, such as "cluster".
         """

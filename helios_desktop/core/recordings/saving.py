@@ -41,6 +41,7 @@ from helios_desktop.core.journal.manifest import Manifest, cluster_meta
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
 
 
@@ -50,11 +51,10 @@ class Creator:
 
     Attributes:
         program: The version of this program, from `program_version()`.
-        now_ns: The current time, in epoch nanoseconds.
     """
 
     program: str
-    now_ns: int
+    now_ns: EpochNs
 
 
 def save(
@@ -62,8 +62,8 @@ def save(
     target: Path,
     creator: Creator,
     *,
-    since_ns: int | None = None,
-    until_ns: int | None = None,
+    since_ns: EpochNs | None = None,
+    until_ns: EpochNs | None = None,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
@@ -73,7 +73,7 @@ def save(
         source: A recording, or a journal that may be written meanwhile.
         target: The file to write. It appears only when it is complete.
         creator: The version and time for the manifest.
-        since_ns: The earliest time of receipt, in epoch nanoseconds; None for no limit.
+        since_ns: The earliest time of receipt; None for no limit.
         until_ns: The exclusive end; None for no limit.
         progress: Is called with 0 to 1, in the calling thread, many times per second.
         is_cancelled: Is polled in the same way.
@@ -147,13 +147,13 @@ RunKey = tuple[int, str]
 """What identifies a run, in whichever file it is: when it started, and the program."""
 
 
-def insert(source: Path, journal: Path, gap_since_ns: int, newer: RunKey | None) -> RunKey | None:
+def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | None) -> RunKey | None:
     """Insert a part of a gateway's recording at the end of a gap in a journal. Insert the newest part first.
 
     Args:
         source: The downloaded part.
         journal: The journal that this process is recording.
-        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap, in epoch nanoseconds.
+        gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
         newer: The result of the previous call for this gap; None for the first call.
 
     Returns:

@@ -8,7 +8,7 @@ from decimal import Decimal
 from typing import Final
 
 from helios_desktop.core.model.formatting import moment
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
 _PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)
@@ -39,8 +39,7 @@ class BeforeEnd:
     span_ns: int
 
 
-Instant = int | TimeOfDay | BeforeEnd
-"""An int is a time in epoch nanoseconds."""
+Instant = EpochNs | TimeOfDay | BeforeEnd
 
 
 def parse_span(text: str) -> int:
@@ -61,8 +60,7 @@ def parse_instant(text: str) -> Instant:
     """Parse a time that the user typed, for `resolve`.
 
     Returns:
-        Epoch nanoseconds for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for
-        `-30m`.
+        An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`.
 
     Raises:
         InstantError: The text is not a valid time in any of these forms.
@@ -80,13 +78,13 @@ def parse_instant(text: str) -> Instant:
     return at_ns
 
 
-def resolve(instant: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
-    """Convert an instant to epoch nanoseconds. The result can be outside the recording.
+def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo | None) -> EpochNs:
+    """Return the time that an instant stands for. The result can be outside the recording.
 
     Args:
         instant: From `parse_instant`. A time of day is placed on the day on which the recording contains it, or on the
             recording's only day.
-        first_ns: The start of the recording, in epoch nanoseconds.
+        first_ns: The start of the recording.
         last_ns: The end of the recording.
         zone: The time zone for a time of day; None for this machine's.
 

@@ -7,6 +7,7 @@ import msgspec
 
 from helios_desktop.core.model.formatting import count_text, duration_text
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.terminal import printable
 
 WARNINGS_TITLE: Final = "Last errors, and warnings that no incident explains"
@@ -36,11 +37,11 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
     last_ns: _Amount
     worst_ns: _Amount
 
-    def cells(self, time_text: Callable[[int], str]) -> tuple[str, ...]:
+    def cells(self, time_text: Callable[[EpochNs], str]) -> tuple[str, ...]:
         """Return the warning as a table row, with one text per column of `WARNING_COLUMNS`.
 
         Args:
-            time_text: Formats a time that is given in nanoseconds since the epoch.
+            time_text: Formats a time.
 
         Returns:
             The member, the level, the count, the longest duration ("" for none), the first time, the last time
@@ -50,8 +51,8 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
         worst = duration_text(self.worst_ns) if self.worst_ns else ""
         return member, level, count_text(self.count), worst, time_text(self.first_ns), time_text(self.last_ns), message
 
-    def line(self, time_text: Callable[[int], str]) -> str:
-        """Return the warning as one printable line. `time_text` formats epoch nanoseconds."""
+    def line(self, time_text: Callable[[EpochNs], str]) -> str:
+        """Return the warning as one printable line. `time_text` formats a time."""
         member, level, count, worst, first, last, message = self.cells(time_text)
         times = "once" if self.count == 1 else f"{count} times"
         facts = times, worst and f"up to {worst}", " to ".join(dict.fromkeys((first, last)))
@@ -59,13 +60,13 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
 
 
 def read_warnings(
-    meta: Mapping[str, str], since_ns: int | None = None, until_ns: int | None = None
+    meta: Mapping[str, str], since_ns: EpochNs | None = None, until_ns: EpochNs | None = None
 ) -> list[LogWarning]:
     """Return the log warnings of a recording that overlap a time range.
 
     Args:
         meta: The recording's metadata, with the warnings as JSON under "warnings".
-        since_ns: The start of the range in epoch nanoseconds; None for no limit.
+        since_ns: The start of the range; None for no limit.
         until_ns: The exclusive end of the range; None for no limit.
 
     Returns:

@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.check_results import CheckStep, Steps, Verdict
 from helios_desktop.core.sources.log_warnings import LogWarning
@@ -30,7 +31,7 @@ from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.reader import Reader
 
-Download = Callable[[int, int, Path], Awaitable[bool]]
+Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
 """`GatewaySession.download_recording`"""
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
@@ -57,7 +58,7 @@ class SessionOptions:
     Attributes:
         name: The observer of each observation.
         on_observation: Is called with each observation. It must return quickly, since nothing is received meanwhile.
-        now_ns: Returns the time in epoch nanoseconds, by a clock that is never set.
+        now_ns: Returns the time, by a clock that is never set.
         rng: The source of jitter for retries.
         phase_ns: A session that polls does so this long after each multiple of its period.
         pace: How often a session polls, if it does. It can change at any time.
@@ -77,7 +78,7 @@ class SessionOptions:
 
     name: str
     on_observation: Callable[[Observation], None]
-    now_ns: Callable[[], int]
+    now_ns: Callable[[], EpochNs]
     rng: random.Random = field(default_factory=random.Random)
     phase_ns: int = 0
     pace: Pace = field(default_factory=Pace)
@@ -130,11 +131,11 @@ class GatewaySession(SourceSession, Protocol):
             histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
         """
 
-    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
+    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
         """Download a time range of the server's recording.
 
         Args:
-            since_ns: The start, in epoch nanoseconds.
+            since_ns: The start.
             until_ns: The end, at most `MAX_RECORDING_NS` later.
             path: The file to create or replace.
 
@@ -343,8 +344,8 @@ class MemberSource(LiveSource):
         check_ssh: The step of `doctor` for the SSH client of this machine. It blocks.
         local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
             this machine, too.
-        read_past: Reads the members' logs until now. It takes the members, the start in epoch nanoseconds, and a
-            progress callback. The observations, if there are any, end by closing an observer. Raises `FilesError`.
+        read_past: Reads the members' logs until now. It takes the members, the start, and a progress callback. The
+            observations, if there are any, end by closing an observer. Raises `FilesError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
@@ -352,4 +353,4 @@ class MemberSource(LiveSource):
     keep_logins: Callable[[Endpoint], AbstractAsyncContextManager[None]]
     check_ssh: Callable[[], Verdict]
     local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]
-    read_past: Callable[[Sequence[Endpoint], int, OnProgress], Awaitable[FileContents]]
+    read_past: Callable[[Sequence[Endpoint], EpochNs, OnProgress], Awaitable[FileContents]]

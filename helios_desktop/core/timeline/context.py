@@ -35,7 +35,7 @@ from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text, sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
@@ -101,12 +101,11 @@ class Context:
         is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."
 
     Attributes:
-        first_ns: When the first observation was received, in epoch nanoseconds. The caller sets it; while it is None,
-            there is no start row.
+        first_ns: When the first observation was received. The caller sets it; while it is None, there is no start row.
     """
 
     def __init__(self, *, is_recorded: bool) -> None:
-        self.first_ns: int | None = None
+        self.first_ns: EpochNs | None = None
         self._begin = "Recording started." if is_recorded else "Monitoring started."
         self._events: dict[int, tuple[Row, Fact]] = {}
         self._elected: dict[int, tuple[str, int, int]] = {}  # node, term and time of what new leaders sent themselves
@@ -114,7 +113,7 @@ class Context:
         self._final: dict[tuple[str, int], IncidentRow] = {}
         self._cut_rises: dict[LatencyRise, int] = {}
         self._blind: dict[int, int] = {}
-        self._ends_ns: list[int] = []
+        self._ends_ns: list[EpochNs] = []
         self._missing: Sequence[MissingSpan] = ()
         self._settled: list[Row] = []
         self._settled_for: object = None
@@ -175,12 +174,12 @@ class Context:
             del self._incidents[key]
             self._settled_for = None
 
-    def rows(self, live: ClusterState | None, now_ns: int) -> list[Row]:
+    def rows(self, live: ClusterState | None, now_ns: EpochNs) -> list[Row]:
         """Return the rows, in no order. Unless something has changed, only the ongoing rows are built again.
 
         Args:
             live: The current state of a live cluster; None for a file.
-            now_ns: The current time in epoch nanoseconds, which ends the durations of the rows that still last.
+            now_ns: The current time, which ends the durations of the rows that still last.
         """
         lasting = [row for known in open_rows(live, now_ns) for row in rows_of_incident(known)] if live else []
         shape = (
@@ -266,7 +265,7 @@ class Context:
     def _disconnections(self, events: Sequence[tuple[Row, Fact]], faults: _Periods, *, is_live: bool) -> Iterator[Row]:
         """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
         groups: list[list[Row]] = []
-        open_until_ns: dict[str, int] = {}  # further attempts belong to the same row
+        open_until_ns: dict[str, EpochNs] = {}  # further attempts belong to the same row
         back_ns = defaultdict[str, list[int]](list)
         for row, body in events:
             if isinstance(body, Gap) and body.cause == "disconnected":

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident import nodes_of
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.hindsight import is_loss, is_trouble
 from helios_desktop.core.timeline.row import Row
 
@@ -19,15 +19,14 @@ class FaultBar(NamedTuple):
     """A fault, or several that overlap.
 
     Attributes:
-        since_ns: The beginning, in epoch nanoseconds.
         until_ns: The end; None while a fault lasts.
         label: The node and a word or two, or only the nodes if there are several.
         is_critical: A member was lost, or a row is critical.
         rows: Its rows, oldest first.
     """
 
-    since_ns: int
-    until_ns: int | None
+    since_ns: EpochNs
+    until_ns: EpochNs | None
     label: str
     is_critical: bool
     rows: Sequence[Row]

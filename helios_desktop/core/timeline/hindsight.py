@@ -32,7 +32,7 @@ from helios_desktop.core.model.incident import Fault, Incident, Outage, nodes_of
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import capitalized, plural
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.row import Row, RowKind
 
 _UNSEEN: Final = frozenset({"no_data", "monitor_suspended"})
@@ -63,12 +63,12 @@ class Hindsight(NamedTuple):
     incident: Incident | None = None
 
 
-def hindsight(state: ClusterState, at_ns: int, periods: Sequence[Row], latest: ClusterState) -> Hindsight:
+def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], latest: ClusterState) -> Hindsight:
     """Return how the cluster was at a time.
 
     Args:
         state: The recorded state at that time. It supplies roles and writes, as far as no row says otherwise.
-        at_ns: The time in epoch nanoseconds.
+        at_ns: The time.
         periods: The result of `Timeline.periods`.
         latest: The newest state. As far back as it remembers, it knows when each leader was last seen.
     """

@@ -16,6 +16,7 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES
 from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.messages import Malformed, StateChange, Unknown
 from helios_desktop.core.model.report import Role, role_of
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 class RowKind(StrEnum):
@@ -69,7 +70,7 @@ class Row(Struct, frozen=True, kw_only=True):
 
     Attributes:
         key: Identifies the row, also while its text, its time or its kind changes.
-        at_ns: When it happened or began, in nanoseconds since the epoch by the monitor's clock.
+        at_ns: When it happened or began, by the monitor's clock.
         kind: The category by which a `Query` selects the row.
         type: The type of its event; otherwise `fault`, `outage`, `pause`, `no_data`, `start` or `note`.
         severity: How much attention the row needs.
@@ -95,7 +96,7 @@ class Row(Struct, frozen=True, kw_only=True):
     """
 
     key: str
-    at_ns: int
+    at_ns: EpochNs
     kind: RowKind
     type: str
     severity: Severity = Severity.NOTICE
@@ -109,7 +110,7 @@ class Row(Struct, frozen=True, kw_only=True):
     is_new_leader: bool = False
     is_unread: bool = False
     term: int | None = None
-    back_ns: int | None = None
+    back_ns: EpochNs | None = None
     event: int | None = None
     observer: str = ""
     incident: Incident | None = None
@@ -141,8 +142,8 @@ class Row(Struct, frozen=True, kw_only=True):
         return self.is_new_leader and self.kind is RowKind.ELECTIONS
 
     @property
-    def until_ns(self) -> int:
-        """The earliest possible end, in epoch nanoseconds; `at_ns` if the row has no duration."""
+    def until_ns(self) -> EpochNs:
+        """The earliest possible end; `at_ns` if the row has no duration."""
         return self.at_ns + (self.duration_ns or 0)
 
     @property
@@ -150,8 +151,8 @@ class Row(Struct, frozen=True, kw_only=True):
         """The sort key and paging cursor: time, event number (-1 without an event) and key."""
         return self.at_ns, -1 if self.event is None else self.event, self.key
 
-    def covers(self, at_ns: int) -> bool:
-        """Return whether a time, in epoch nanoseconds, is within the row's duration."""
+    def covers(self, at_ns: EpochNs) -> bool:
+        """Return whether a time is within the row's duration."""
         return self.at_ns <= at_ns and (self.is_lasting or at_ns <= self.until_ns)
 
     def overlaps(self, chosen: EventFilter) -> bool:

@@ -20,6 +20,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
 from helios_desktop.core.timeline.grouping import LANDMARKS
@@ -38,7 +39,7 @@ class LiveUpdate:
         end: The number that the next event will get.
         is_new_log: Whether the numbers are unrelated to those of earlier updates.
         state: The current state of the cluster.
-        now_ns: The time of the update, in nanoseconds since the epoch.
+        now_ns: The time of the update.
     """
 
     events: Sequence[tuple[int, Event]]
@@ -47,7 +48,7 @@ class LiveUpdate:
     end: int
     is_new_log: bool
     state: ClusterState
-    now_ns: int
+    now_ns: EpochNs
 
 
 class LiveFeed:
@@ -60,13 +61,13 @@ class LiveFeed:
         self._log: EventLog | None = None
         self._end = self._revision = 0
 
-    def take(self, log: EventLog, state: ClusterState, now_ns: int) -> LiveUpdate:
+    def take(self, log: EventLog, state: ClusterState, now_ns: EpochNs) -> LiveUpdate:
         """Return what is new since the last call. Pass every update to the same `Timeline`, in order.
 
         Args:
             log: The event log of the cluster. A different log than last time is read from its oldest event.
             state: The current state of the cluster.
-            now_ns: The current time, in nanoseconds since the epoch.
+            now_ns: The current time.
         """
         is_new = log is not self._log
         first = log.first if is_new else max(self._end, log.first)
@@ -206,12 +207,12 @@ class Timeline:
         """
         return list(islice(self._rows(query, after, is_backwards=False), limit))
 
-    def around(self, query: Query, at_ns: int, limit: int) -> list[Row]:
+    def around(self, query: Query, at_ns: EpochNs, limit: int) -> list[Row]:
         """Return the rows on both sides of a time, newest first.
 
         Args:
             query: Selects the rows.
-            at_ns: The time, in nanoseconds since the epoch. A row at exactly this time is on the older side.
+            at_ns: The time. A row at exactly this time is on the older side.
             limit: The maximum number of rows per side.
         """
         position = at_ns + 1, -2, ""

@@ -14,6 +14,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.login_path import remember_login_path
@@ -35,7 +36,7 @@ class Program:
 
     Args:
         demo_options: Used the next time the demo cluster is started.
-        now_ns: Returns the time in epoch nanoseconds.
+        now_ns: Returns the time.
         saved_clusters: Also receives changes of a saved cluster's subscriptions and login path.
         secrets: The saved passwords and tokens.
         journals: The folder into which the clusters are recorded.
@@ -49,7 +50,7 @@ class Program:
     def __init__(
         self,
         demo_options: DemoOptions,
-        now_ns: Callable[[], int],
+        now_ns: Callable[[], EpochNs],
         saved_clusters: SavedClusters,
         secrets: Secrets,
         *,

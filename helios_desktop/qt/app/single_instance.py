@@ -15,6 +15,7 @@ from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.source import STANDARD_INPUT
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.root import user_id
@@ -36,7 +37,7 @@ class OpenRequest(Struct, frozen=True):
         recording: A recording to show. It takes precedence over `logs`.
         link: A link with the address of a cluster; "" for none.
         logs: Log files or folders to show.
-        since_ns: Begin the cluster's history with its logs since this time, in epoch nanoseconds; None to read no logs.
+        since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
         reanalyzes: Analyze the messages of the recording again.
     """
 
@@ -45,7 +46,7 @@ class OpenRequest(Struct, frozen=True):
     recording: Path | None = None
     link: str = ""
     logs: tuple[Path, ...] = ()
-    since_ns: int | None = None
+    since_ns: EpochNs | None = None
     reanalyzes: bool = False
     activation_token: str = msgspec.field(default_factory=lambda: os.environ.get("XDG_ACTIVATION_TOKEN", ""))
     """The launcher's permission to take the focus, without which Wayland raises no window."""

@@ -12,6 +12,7 @@ from helios_desktop.core.config.secrets import WAITING, Secrets
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
@@ -101,13 +102,12 @@ class WindowHost:
         except OSError as error:
             raise DemoError(why_no_demo(error)) from error
 
-    async def connect(self, config: ClusterConfig, since_ns: int | None = None) -> None:
+    async def connect(self, config: ClusterConfig, since_ns: EpochNs | None = None) -> None:
         """Open a cluster and show it. The window shows whether it can be reached.
 
         Args:
             config: The addresses and the credentials.
-            since_ns: First read the cluster's logs since this time, in epoch nanoseconds, with a progress dialog.
-                None to read no logs.
+            since_ns: First read the cluster's logs since this time, with a progress dialog. None to read no logs.
 
         Raises:
             FilesError: The logs cannot be read at all.

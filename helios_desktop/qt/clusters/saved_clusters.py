@@ -17,6 +17,7 @@ from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.histories import list_histories
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
@@ -44,7 +45,7 @@ class LastKnownState(Struct, frozen=True):
     Attributes:
         level: The health at `seen_ns`.
         headline: That health in words.
-        seen_ns: When a server last reported, in epoch nanoseconds.
+        seen_ns: When a server last reported.
         opened_ns: When the cluster was last opened.
         first_ns: When the oldest data was received.
         size_bytes: The size of the journal.
@@ -52,9 +53,9 @@ class LastKnownState(Struct, frozen=True):
 
     level: Health
     headline: str
-    seen_ns: int
-    opened_ns: int
-    first_ns: int
+    seen_ns: EpochNs
+    opened_ns: EpochNs
+    first_ns: EpochNs
     size_bytes: int
 
 
@@ -63,7 +64,7 @@ class RecentRecording(Struct, frozen=True):
 
     Attributes:
         path: The file.
-        used_ns: When a recording was last opened or saved, or the end of a journal, in epoch nanoseconds.
+        used_ns: When a recording was last opened or saved, or the end of a journal.
         cluster: The name of the cluster; "" until the file was read.
         first_ns: The time of the oldest data; None until the file was read.
         last_ns: The time of the newest data; None until the file was read.
@@ -72,10 +73,10 @@ class RecentRecording(Struct, frozen=True):
     """
 
     path: Path
-    used_ns: int
+    used_ns: EpochNs
     cluster: str = ""
-    first_ns: int | None = None
-    last_ns: int | None = None
+    first_ns: EpochNs | None = None
+    last_ns: EpochNs | None = None
     size_bytes: int = 0
     error: str = ""
 
@@ -128,10 +129,10 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
     return tuple(RecentRecording(Path(path), used_ns) for path, used_ns in known)
 
 
-def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
+def add_recording(settings: QSettings, path: Path, used_ns: EpochNs) -> None:
     """Put `path` first among the eight recent recordings that `settings` stores.
 
-    `used_ns` is when the file was opened or saved, in epoch nanoseconds.
+    `used_ns` is when the file was opened or saved.
     """
     others = [recording for recording in recent_recordings(settings) if recording.path != path]
     kept = [(str(path), used_ns), *((str(recording.path), recording.used_ns) for recording in others)][:_MAX_RECENT]
@@ -200,12 +201,14 @@ class SavedClusterRow(RowButton):
             app.focusChanged.connect(self._update)
         self._update()
 
-    def show_last_state(self, last_state: LastKnownState | None, now_ns: int, *, is_unreadable: bool = False) -> None:
+    def show_last_state(
+        self, last_state: LastKnownState | None, now_ns: EpochNs, *, is_unreadable: bool = False
+    ) -> None:
         """Show the cluster's last known health and the size of its history. Before this call, neither is shown.
 
         Args:
             last_state: The result of `read_last_state`; None shows that nothing is recorded.
-            now_ns: The current time in epoch nanoseconds, up to which the age of the state is counted.
+            now_ns: The current time, up to which the age of the state is counted.
             is_unreadable: The cluster has a history, but it cannot be read.
         """
         if is_unreadable:
@@ -270,10 +273,10 @@ class RecordingRow(RowButton):
     Args:
         view: Supplies the theme and the time format.
         recording: The file to show.
-        now_ns: The current time in epoch nanoseconds, which decides whether the date reads "today".
+        now_ns: The current time, which decides whether the date reads "today".
     """
 
-    def __init__(self, view: ViewContext, recording: RecentRecording, now_ns: int) -> None:
+    def __init__(self, view: ViewContext, recording: RecentRecording, now_ns: EpochNs) -> None:
         super().__init__()
         self._view = view
         self.recording = recording
@@ -303,10 +306,10 @@ class RecordingRow(RowButton):
             label.display(line)
 
 
-def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
+def day_text(at_ns: EpochNs, now_ns: EpochNs, times: TimeStyle) -> str:
     """Return `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`.
 
-    Both times are in epoch nanoseconds. `times` determines the time zone.
+    `times` determines the time zone.
     """
     is_today = date_text(at_ns, times) == date_text(now_ns, times)
     return f"today, {minute_text(at_ns, times)}" if is_today else minute_text(at_ns, times, with_day=True)

@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence, members_text, name_order
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
 from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
@@ -131,12 +131,12 @@ def progress(check: ClusterCheck) -> CheckSummary:
     return CheckSummary("Testing…", steps=_step_rows(check))
 
 
-def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
+def summarise(check: ClusterCheck, now_ns: EpochNs) -> CheckSummary:
     """Return the verdict, the steps and the members to show for a connection test.
 
     Args:
         check: A test that has ended. For a running test, use `progress`.
-        now_ns: The current time in epoch nanoseconds, to say how long ago a certificate expired.
+        now_ns: The current time, to say how long ago a certificate expired.
     """
     summary = _ready(check) if check.is_ready else _failed(check, now_ns)
     members = () if check.state is None else tuple(_member_rows(check.state))

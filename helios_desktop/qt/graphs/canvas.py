@@ -34,7 +34,7 @@ from helios_desktop.core.model.formatting import clock_style, count_days, day_te
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.sentences import sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
@@ -157,8 +157,8 @@ class GraphCanvas(QWidget):
         self.selection.graphs[LATENCY].isolated = None
         self.redraw()
 
-    def zoom_to(self, since_ns: int, until_ns: int) -> None:
-        """Show a time range in epoch nanoseconds, moved so that it does not end after the data."""
+    def zoom_to(self, since_ns: EpochNs, until_ns: EpochNs) -> None:
+        """Show a time range, moved so that it does not end after the data."""
         excess_ns = max(0, until_ns - self.view.end_ns - NS)
         first_ns = min((self.view.replay or self._loader).first_ns or 0, self.pinned_ns or since_ns)
         self.range.select(max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS)
@@ -234,8 +234,8 @@ class GraphCanvas(QWidget):
 
     # Data
 
-    def visible_ns(self) -> tuple[int, int]:
-        """Return start and end of the visible time range, in epoch nanoseconds. The end is not included."""
+    def visible_ns(self) -> tuple[EpochNs, EpochNs]:
+        """Return start and end of the visible time range. The end is not included."""
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
@@ -284,8 +284,8 @@ class GraphCanvas(QWidget):
             self.redraw()
 
     @property
-    def pinned_ns(self) -> int | None:
-        """The time that the user has selected, in epoch nanoseconds; None if no time is selected."""
+    def pinned_ns(self) -> EpochNs | None:
+        """The time that the user has selected; None if no time is selected."""
         return self.view.navigator.selected_ns
 
     def _show_selected_time(self) -> None:
@@ -308,19 +308,19 @@ class GraphCanvas(QWidget):
             self._held_ns = at_ns + length_ns // 2
         return self.range.visible(self._held_ns or self.view.end_ns, self._first_s(), width)
 
-    def visible_time(self, at_ns: int | None) -> int | None:
-        """Return `at_ns` (epoch nanoseconds) if it is in the visible range, including both ends; otherwise None."""
+    def visible_time(self, at_ns: EpochNs | None) -> EpochNs | None:
+        """Return `at_ns` if it is in the visible range, including both ends; otherwise None."""
         return at_ns if at_ns is not None and self.scale.since_ns <= at_ns <= self.scale.until_ns else None
 
     @property
     def _read_ns(self) -> int | None:
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
-    def show_values_at(self, at_ns: int | None) -> None:
+    def show_values_at(self, at_ns: EpochNs | None) -> None:
         """Move the pointer line to a time, and show the values at that time in the legends.
 
         Args:
-            at_ns: The time in epoch nanoseconds; None returns to the selected or latest values.
+            at_ns: The time; None returns to the selected or latest values.
         """
         self.pointed_ns = at_ns
         for graph in self.graphs:

@@ -9,7 +9,7 @@ from PySide6.QtGui import QFontMetrics, QPainter
 
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 
@@ -35,13 +35,13 @@ class DateAxis(pg.AxisItem):
         self.setCursor(Qt.CursorShape.OpenHandCursor)
         box.scene().addItem(self)
 
-    def draw(self, area: QRectF, style: GraphStyle, now_ns: int) -> None:
+    def draw(self, area: QRectF, style: GraphStyle, now_ns: EpochNs) -> None:
         """Place and style the axis.
 
         Args:
             area: The place of the axis, in scene coordinates.
             style: Supplies the time format, the font size and the colour.
-            now_ns: The time from which relative labels count back, in epoch nanoseconds.
+            now_ns: The time from which relative labels count back.
         """
         self._times, self._now_s, font = style.times, now_ns / NS, ui_font(style.measures.axis)
         digit_px = QFontMetrics(font).horizontalAdvance("0")

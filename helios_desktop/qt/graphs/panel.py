@@ -15,7 +15,7 @@ from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.samples import SpanS
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
 from helios_desktop.qt.graphs.lanes import event_at
@@ -39,13 +39,13 @@ class GraphsPanel(GraphCanvas):
     event_activated = Signal(object)
     """The user clicked something that began with this event: its number in the log."""
     pointed = Signal(object)
-    """The pointer is at this time, in epoch nanoseconds; None when it left."""
+    """The pointer is at this time (`EpochNs`); None when it left."""
     pinned = Signal(object)
-    """The user pinned this time, in epoch nanoseconds."""
+    """The user pinned this time (`EpochNs`)."""
     reset = Signal()
     """The user asked for the present, and no longer for a pinned time."""
     range_selected = Signal(object)
-    """The user selected this time range, in epoch nanoseconds; None for the present."""
+    """The user selected this time range (`EpochNs`); None for the present."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__(view, settings, tasks)
@@ -57,8 +57,8 @@ class GraphsPanel(GraphCanvas):
         view.navigator.present_requested.connect(self.range.reset)
         self.range.changed.connect(self._range_changed)
 
-    def point(self, at_ns: int | None) -> None:
-        """Move the pointer line and legends to `at_ns` (epoch nanoseconds); None for the selected or latest values."""
+    def point(self, at_ns: EpochNs | None) -> None:
+        """Move the pointer line and legends to `at_ns`; None for the selected or latest values."""
         if at_ns != self.pointed_ns:
             self.show_values_at(at_ns)
 
@@ -66,8 +66,8 @@ class GraphsPanel(GraphCanvas):
         self.point(at_ns)
         self.pointed.emit(at_ns)
 
-    def pin_at(self, at_ns: int) -> None:
-        """Select a time in epoch nanoseconds, as a click does."""
+    def pin_at(self, at_ns: EpochNs) -> None:
+        """Select a time, as a click does."""
         self.view.navigator.select_time(at_ns)
         self.pinned.emit(at_ns)
 

@@ -13,7 +13,7 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import TimeStyle, latency_text
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.short_names import ShortNames
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.fault_bars import FaultBar
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme
@@ -38,12 +38,11 @@ class Marker(NamedTuple):
     """A vertical line across the plots: a step of the incident in the side panel, or a bookmark.
 
     Attributes:
-        at_ns: The time in epoch nanoseconds.
         text: Its words at the pointer.
         is_note: The line marks a bookmark, and is dashed.
     """
 
-    at_ns: int
+    at_ns: EpochNs
     text: str
     is_note: bool = False
 

@@ -9,7 +9,7 @@ from PySide6.QtGui import QMouseEvent
 from PySide6.QtWidgets import QGraphicsScene, QGraphicsWidget, QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.graphs.date_axis import DateAxis
 from helios_desktop.qt.graphs.placed_graph import AXIS_PX, TITLE_PX, GraphStyle, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
@@ -69,14 +69,14 @@ class GraphStack(pg.GraphicsLayoutWidget):
             QGraphicsWidget.layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
-    def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: int) -> None:
+    def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: EpochNs) -> None:
         """Draw the plots and the time axis. Call `arrange` first.
 
         Args:
             graphs: One graph per plot, from top to bottom.
             scale: The visible time range.
             style: The style of the time axis.
-            now_ns: The time from which relative labels count back, in epoch nanoseconds.
+            now_ns: The time from which relative labels count back.
         """
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)

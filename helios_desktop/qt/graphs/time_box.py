@@ -8,7 +8,7 @@ import pyqtgraph as pg
 from PySide6.QtCore import QPointF, Qt, Signal
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.style.theme import Theme
 
 _WHEEL_STEP: Final = 120
@@ -36,11 +36,11 @@ class TimeBox(pg.ViewBox):
             self.addItem(item, ignoreBounds=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
             item.hide()
 
-    def show_times(self, times_ns: Sequence[int | None], theme: Theme) -> None:
+    def show_times(self, times_ns: Sequence[EpochNs | None], theme: Theme) -> None:
         """Move the two vertical lines that mark the pointer and the selected time.
 
         Args:
-            times_ns: Exactly two times in epoch nanoseconds: the pointer's, then the selected time. None hides a line.
+            times_ns: Exactly two times: the pointer's, then the selected time. None hides a line.
             theme: Supplies the colours.
         """
         colours = (theme.text_tertiary, theme.accent)
@@ -50,8 +50,8 @@ class TimeBox(pg.ViewBox):
             line.setPen(colour)
         self._selection.setBrush(theme.accent)
 
-    def place(self, at: QPointF) -> tuple[int, int]:
-        """Return (time in epoch nanoseconds, lane index) for a point in scene coordinates.
+    def place(self, at: QPointF) -> tuple[EpochNs, int]:
+        """Return (time, lane index) for a point in scene coordinates.
 
         The top lane has the index 0. Neither value is clamped: the time may be out of view, and the lane may not exist.
         """

@@ -9,6 +9,7 @@ from PySide6.QtGui import QColor, QPainter
 
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import count_days, point_text
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.placed_graph import (
     GAP_PX,
@@ -40,7 +41,7 @@ class TimeFlag(NamedTuple):
 
 
 def time_flags(
-    view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: int | None, *, is_following: bool
+    view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: EpochNs | None, *, is_following: bool
 ) -> list[TimeFlag]:
     """Return the labels on the time axis for the present, the selected time and the time under the pointer.
 
@@ -51,7 +52,7 @@ def time_flags(
         scale: The visible time range.
         axis: The place of the time axis, which ends where the plots do.
         px: The font size.
-        pointed_ns: The time under the pointer in epoch nanoseconds, if any.
+        pointed_ns: The time under the pointer, if any.
         is_following: The range ends at the present. Otherwise the present gets no label.
     """
     theme, flags = view.theme, list[TimeFlag]()

@@ -22,7 +22,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
     zone_of,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
@@ -115,11 +115,11 @@ class VisibleRange(QObject):
             self.selected = None
             self.changed.emit()
 
-    def visible(self, now_ns: int, first_s: float, columns: int) -> SpanS:
+    def visible(self, now_ns: EpochNs, first_s: float, columns: int) -> SpanS:
         """Return start and end of the range to draw, in seconds since the epoch.
 
         Args:
-            now_ns: The time at which a live range ends, in epoch nanoseconds.
+            now_ns: The time at which a live range ends.
             first_s: The time of the first data, in seconds since the epoch.
             columns: The width of the plot in pixels. A range of a fixed length moves by whole pixels.
         """
@@ -138,12 +138,12 @@ class VisibleRange(QObject):
         end_s = math.ceil(end_s / step_s) * step_s
         return end_s - length_s, end_s
 
-    def text(self, times: TimeStyle, present_ns: int) -> str:
+    def text(self, times: TimeStyle, present_ns: EpochNs) -> str:
         """Return the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
 
         Args:
             times: The time format.
-            present_ns: The current time in epoch nanoseconds. A range within that day is written without a date.
+            present_ns: The current time. A range within that day is written without a date.
         """
         if self.selected is None:
             return length_text(self.shown_length_s)
@@ -205,12 +205,12 @@ class RangeMenu(QMenu):
         self.aboutToShow.connect(self._check)
         button.clicked.connect(self._open)
 
-    def show_range(self, times: TimeStyle, present_ns: int) -> None:
+    def show_range(self, times: TimeStyle, present_ns: EpochNs) -> None:
         """Write the current range on the button.
 
         Args:
             times: The time format.
-            present_ns: The current time in epoch nanoseconds. A range within that day is written without a date.
+            present_ns: The current time. A range within that day is written without a date.
         """
         text = self._range.text(times, present_ns)
         if text != self._button.text():

@@ -25,7 +25,7 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QW
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
@@ -169,8 +169,8 @@ class DetailsPage(QWidget):
         shown = "" if key != self.opened and not is_open else message_html(text, _COPY + key, self._view.theme)
         return _RAW + key, shown
 
-    def clock_text(self, at_ns: int) -> str:
-        """Format `at_ns` (epoch nanoseconds) as `03:12:09`, or as `23 Dec 03:12` if it is not on the view's day.
+    def clock_text(self, at_ns: EpochNs) -> str:
+        """Format `at_ns` as `03:12:09`, or as `23 Dec 03:12` if it is not on the view's day.
 
         The result is a clock time even if relative times are selected, so that the user can find it in a log.
         """
@@ -512,11 +512,11 @@ def pretty(text: str) -> str:
     return shown[:MAX_CHARACTERS] + "\n… cut. “Copy message” copies all of it."
 
 
-def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
+def short_time(at_ns: EpochNs | None, now_ns: EpochNs, times: TimeStyle) -> str:
     """Return a time as `03:12:09`, `23 Dec 03:12` or `5 min ago`.
 
     Args:
-        at_ns: The time in epoch nanoseconds; None returns "".
+        at_ns: The time; None returns "".
         now_ns: The current time, in the same unit. The date is included if `at_ns` is on another day.
         times: The time format. `TimeStyle.RELATIVE` selects the age.
     """

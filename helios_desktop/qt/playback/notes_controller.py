@@ -19,6 +19,7 @@ from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, ti
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
@@ -84,11 +85,11 @@ class NoteDialog(ModalDialog):
         return self.edit.toPlainText().strip()
 
 
-def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeStyle) -> str:
+def instant_about(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style: TimeStyle) -> str:
     """Return what a new bookmark refers to, as a line for its dialog.
 
     Args:
-        at_ns: The time of the bookmark, or the start of its range, in epoch nanoseconds.
+        at_ns: The time of the bookmark, or the start of its range.
         until_ns: The end of the range; None for a single time.
         summary: The summary of the bookmarked event; "" for none. With an event, `until_ns` is ignored.
         style: The time format.
@@ -160,13 +161,12 @@ class NotesController:
         elif self.list.isVisible():
             self._tasks.start(self._load(self._path))
 
-    def bookmark(self, event: int | None, span: tuple[int, int | None] | None) -> None:
+    def bookmark(self, event: int | None, span: tuple[EpochNs, EpochNs | None] | None) -> None:
         """Ask for a note and save a bookmark, in a task. Do nothing while another note is being asked for.
 
         Args:
             event: The number of the event to mark. If it is None or was deleted, `span` is marked.
-            span: Start and end in epoch nanoseconds, without an end for a single time. None for the source's current
-                time.
+            span: Start and end, without an end for a single time. None for the source's current time.
         """
         self._start(partial(self._bookmark, event, span))
 

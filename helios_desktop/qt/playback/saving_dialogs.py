@@ -25,7 +25,7 @@ from helios_desktop.core.model.formatting import (
     zone_of,
 )
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
@@ -36,7 +36,7 @@ from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, default_path, radio_rows
 
-BoundsNs = tuple[int | None, int | None]
+BoundsNs = tuple[EpochNs | None, EpochNs | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
 
 
@@ -46,7 +46,7 @@ class TimeSpanOption:
 
     Attributes:
         text: The label of the radio button.
-        span: Start (inclusive) and end (exclusive) in epoch nanoseconds; None for no limit.
+        span: Start (inclusive) and end (exclusive); None for no limit.
         detail: Shown fainter after the label.
         is_default: The option is selected initially.
     """
@@ -124,8 +124,7 @@ class SaveDialog(WritingDialog):
 
 
 REPORT_SUFFIX: Final = ".html"
-Range = tuple[int, int]
-"""From and until, in epoch nanoseconds."""
+Range = tuple[EpochNs, EpochNs]
 _MINUTE_NS: Final = 60 * NS
 
 _WriteFrom = Callable[[Path, BoundsNs, Path, Progress, IsCancelled], Awaitable[str]]
@@ -163,7 +162,7 @@ class SaveController:
         """Open and return the dialog that saves a recording. If nothing is recorded, show an error and return None.
 
         Args:
-            selected: Start and end of the user's selection in epoch nanoseconds, to offer as the default; or None.
+            selected: Start and end of the user's selection, to offer as the default; or None.
             view: Start and end of the graphs' visible range, to offer too; or None.
             description: The shown incident, whose period is offered first; or None.
         """
@@ -180,7 +179,7 @@ class SaveController:
         """Open and return the dialog that writes a report. If nothing is recorded, show an error and return None.
 
         Args:
-            selected: Start and end of the user's selection in epoch nanoseconds, to offer as the default; or None.
+            selected: Start and end of the user's selection, to offer as the default; or None.
             view: Start and end of the graphs' visible range, to offer too; or None.
             description: The shown incident, whose period is offered first; or None.
         """
@@ -228,7 +227,7 @@ class SaveController:
 
 
 def time_span_options(
-    end_ns: int,
+    end_ns: EpochNs,
     selected: Range | None,
     view: Range | None,
     style: TimeStyle,
@@ -239,8 +238,8 @@ def time_span_options(
     """Return the time ranges to offer for saving. Exactly one is the default.
 
     Args:
-        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end, in epoch nanoseconds.
-        selected: Start and end of the range that the user selected, in epoch nanoseconds, if any. It is the default.
+        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end.
+        selected: Start and end of the range that the user selected, if any. It is the default.
         view: The visible range of the graphs; None to leave it out.
         style: The time format.
         is_opened: The source is an opened recording, which is already limited to what matters. Without a selection or

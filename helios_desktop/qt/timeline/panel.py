@@ -14,7 +14,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.timeline.index import without_range
@@ -32,13 +32,11 @@ from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 
-SpanNs = tuple[int, int]
+SpanNs = tuple[EpochNs, EpochNs]
 
 
 class TimelinePanel(QWidget):
     """The timeline with its header. It is not refreshed while hidden. Call `close_files` before the event loop ends.
-
-    All times are in epoch nanoseconds.
 
     Args:
         view: Supplies the cluster or recording.
@@ -59,7 +57,7 @@ class TimelinePanel(QWidget):
     def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
         super().__init__()
         self._view, self._tasks, self._length_s = view, tasks, length_s
-        self.pinned_ns: Callable[[], int | None] = lambda: None
+        self.pinned_ns: Callable[[], EpochNs | None] = lambda: None
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
@@ -172,15 +170,15 @@ class TimelinePanel(QWidget):
             self._show_query()
 
     def show_range(self, span_ns: SpanNs | None) -> None:
-        """List only the rows in the graphs' selected range: (start, end) in epoch nanoseconds, or None to clear it."""
+        """List only the rows in the graphs' selected range: (start, end), or None to clear it."""
         self._selected_ns = span_ns
         self._show_query()
 
-    def scroll_to(self, at_ns: int, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
+    def scroll_to(self, at_ns: EpochNs, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
         """Load the rows around a time in the background, and scroll to them.
 
         Args:
-            at_ns: The time in epoch nanoseconds.
+            at_ns: The time.
             is_wanted: The first loaded row for which this returns True is selected.
         """
 
@@ -255,7 +253,7 @@ class TimelinePanel(QWidget):
         """Periodic messages arrive so fast that a selected row would leave the view."""
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
-    def _may_lack(self, at_ns: int) -> bool:
+    def _may_lack(self, at_ns: EpochNs) -> bool:
         rows = self.page.rows
         return (
             not (self._has_page and rows) or at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)

@@ -10,6 +10,7 @@ from PySide6.QtCore import QEvent, QItemSelectionModel, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
@@ -35,7 +36,7 @@ class RowList(QListView):
     """The user has gone to this `Row`."""
     copy_requested = Signal()
     pointed = Signal(object)
-    """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
+    """The time under the pointer (`EpochNs`); None if there is none."""
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
@@ -88,18 +89,18 @@ class RowList(QListView):
                 return True
         return False
 
-    def scroll_to(self, at_ns: int) -> None:
-        """Centre the loaded row that is nearest to `at_ns` (epoch nanoseconds). No further rows are loaded."""
+    def scroll_to(self, at_ns: EpochNs) -> None:
+        """Centre the loaded row that is nearest to `at_ns`. No further rows are loaded."""
         lines = self._model.lines
         if lines:
             place = min(range(len(lines)), key=lambda place: abs(lines[place].row.at_ns - at_ns))
             self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
 
-    def point(self, at_ns: int | None) -> None:
+    def point(self, at_ns: EpochNs | None) -> None:
         """Highlight the visible row that is nearest to a time.
 
         Args:
-            at_ns: The time in epoch nanoseconds. None, or a time outside the visible rows, highlights no row.
+            at_ns: The time. None, or a time outside the visible rows, highlights no row.
         """
         keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, None
         if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):

@@ -66,7 +66,6 @@ class WritingDialog(ModalDialog):
 
     Attributes:
         path: The text field with the file name.
-        save_button: The *Save* button.
     """
 
     written = Signal(str, object)

@@ -178,7 +178,6 @@ class ClusterIncident(NamedTuple):
     Attributes:
         opened: The affected cluster.
         number: The number of the last event about the incident.
-        incident: The incident.
     """
 
     opened: OpenCluster

@@ -15,7 +15,7 @@ from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
@@ -333,14 +333,16 @@ class Header(QFrame):
         self.setFixedHeight(measures_for(0).header)
 
 
-def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
+def headline_of(
+    state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: EpochNs
+) -> Headline:
     """Return the headline of a cluster, with short names.
 
     Args:
         state: The state of the cluster.
         health: The assessment of `state` at `now_ns`.
         problem: The worst connection problem, if any. The sentence names it if the health is unknown.
-        now_ns: The time up to which the duration is counted, in epoch nanoseconds.
+        now_ns: The time up to which the duration is counted.
     """
     text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:

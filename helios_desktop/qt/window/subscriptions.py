@@ -13,7 +13,7 @@ from helios_desktop.core.model.event_types import PERIODIC_TYPES, SUBSCRIPTIONS,
 from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
@@ -239,10 +239,10 @@ class SubscriptionsButton(ToolButton):
         return self._needs_topics(context) or (_RELAYED if monitor is not None and monitor.is_relayed else "")
 
 
-def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
+def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
     """Return the rate of a periodic topic over all gateways, such as `12 per minute`.
 
-    Without a rate, return the age of the topic's last data at `now_ns` (epoch nanoseconds), or `no messages yet`.
+    Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
     """
     observers = active_observers(state)
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)

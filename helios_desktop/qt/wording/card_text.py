@@ -21,7 +21,7 @@ from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 
@@ -96,13 +96,13 @@ class Card(NamedTuple):
         return next(filter(None, details), "")
 
 
-def cards_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Card]:
+def cards_of(state: ClusterState, health: ClusterHealth, now_ns: EpochNs, times: TimeStyle) -> list[Card]:
     """Return a card per member, in the order of their names.
 
     Args:
         state: The state of the cluster.
         health: The assessment of `state` at `now_ns`.
-        now_ns: The time up to which ages are counted, in epoch nanoseconds.
+        now_ns: The time up to which ages are counted.
         times: The time format.
     """
     members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
@@ -222,13 +222,13 @@ def indices_text(node: NodeState, state: ClusterState, leader: str | None) -> tu
     return sign + _count(commit_index), UNKNOWN if node.last_applied is None else sign + _count(node.last_applied)
 
 
-def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> CardValue:
+def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_old: bool) -> CardValue:
     """Return the uptime of a node, which counts on from the last report unless that is old.
 
     Args:
         node: The node. Its uptime is shown as unknown if it is stopped.
         state: Supplies the last report of the node's gateway.
-        now_ns: The time to count up to, in epoch nanoseconds.
+        now_ns: The time to count up to.
         is_old: The node's reports are known to be stale.
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)

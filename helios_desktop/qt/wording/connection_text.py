@@ -14,7 +14,7 @@ from helios_desktop.core.journal.files import recovery_advice
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -76,8 +76,8 @@ class ConnectionText(Struct, frozen=True, gc=False):
         return f"{self.live} of {self.total} live"
 
 
-def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
-    """Return the state of the worst active connection at `now_ns` (epoch nanoseconds), and how many are live."""
+def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
+    """Return the state of the worst active connection at `now_ns`, and how many are live."""
     observers = active_observers(state)
     if not observers:
         return ConnectionText(Health.UNKNOWN, "Disconnected" if state.observers else "Connecting")
@@ -99,8 +99,8 @@ def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
     )
 
 
-def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
-    """Return severity and text, such as `Connecting`, of a connection's state at `now_ns` (epoch nanoseconds)."""
+def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
+    """Return severity and text, such as `Connecting`, of a connection's state at `now_ns`."""
     match observer.connection.phase:
         case Phase.IDLE:
             # No connection reports this phase. It stands in for one that a checkpoint of another version lacks.
@@ -123,8 +123,8 @@ def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
             return _live_text(observer, now_ns)
 
 
-def cause_of(observer: ObserverState, now_ns: int) -> Cause:
-    """Return the cause of a connection's problem at `now_ns` (epoch nanoseconds), which `explain` puts into words.
+def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
+    """Return the cause of a connection's problem at `now_ns`, which `explain` puts into words.
 
     The result is `Cause.NONE` if the connection works, is closed or is being opened, and also if it is open but the
     gateway no longer responds at all.
@@ -152,7 +152,7 @@ def needs_sign_in(observer: ObserverState) -> bool:
     return connection.cause in _NEED_SIGN_IN and connection.diagnosis is not Diagnosis.NEW_TOKEN_REFUSED
 
 
-def is_stale(observer: ObserverState, now_ns: int) -> bool:
+def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
     """Return whether a connection is marked as silent, or has had no status for more than its `stale_after_ns`.
 
     Any message counts as a status if the status subscription is off, or if the gateway reports its node as down. The
@@ -160,7 +160,7 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The current time in epoch nanoseconds; in a replay, the shown time.
+        now_ns: The current time; in a replay, the shown time.
     """
     last_report_ns = (
         observer.connection.opened_ns
@@ -188,12 +188,12 @@ def is_connecting(observer: ObserverState) -> bool:
     return observer.connection.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
 
 
-def connection_rank(observer: ObserverState, now_ns: int) -> int:
+def connection_rank(observer: ObserverState, now_ns: EpochNs) -> int:
     """Return how bad the state of a connection is, as a sort key from 0 (live without a problem) to 6 (worst).
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The time at which staleness is judged, in epoch nanoseconds; in a replay, the shown time.
+        now_ns: The time at which staleness is judged; in a replay, the shown time.
     """
     match observer.connection.phase:
         case Phase.REJECTED:
@@ -342,11 +342,11 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
         """What to do about it; "" for nothing."""
         return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
 
-    def countdown(self, now_ns: int) -> str:
+    def countdown(self, now_ns: EpochNs) -> str:
         """Return the wait for the next retry, such as `Attempt 3 in 12 s`; "" if no retry is scheduled.
 
         Args:
-            now_ns: The time to count from, in epoch nanoseconds.
+            now_ns: The time to count from.
         """
         connection = self.observer.connection
         if connection.phase is not Phase.BACKOFF or connection.retry_at_ns is None:
@@ -365,14 +365,14 @@ class ProblemTracker:
         self._known: dict[str, Failure] = {}
         self._shown = ""
 
-    def update(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
+    def update(self, observers: Iterable[ObserverState], now_ns: EpochNs) -> ConnectionProblem | None:
         """Remember the current failures, and return the worst problem; None if no connection has a problem.
 
         Of equally severe problems, the one that the previous call returned is preferred.
 
         Args:
             observers: All connections of one cluster. Connections that are left out are forgotten.
-            now_ns: The time at which the connections are judged, in epoch nanoseconds.
+            now_ns: The time at which the connections are judged.
         """
         named = {observer.name: observer for observer in observers}
         self._known = {

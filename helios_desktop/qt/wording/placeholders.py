@@ -4,7 +4,7 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.graphs.definitions import GraphDefinition
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import (
     active_observers,
@@ -16,13 +16,13 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 
-def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: int) -> str:
+def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: EpochNs) -> str:
     """Return the sentence to show in an empty graph: why it has no data, and what to do.
 
     Args:
         graph: Supplies its topic, and its own reason in case the connections work.
         state: Supplies the connections and their subscriptions.
-        now_ns: The shown time in epoch nanoseconds, at which the connections are judged.
+        now_ns: The shown time, at which the connections are judged.
     """
     observers, topic = active_observers(state), graph.topic or Topic.STATUS
     if not observers:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from helios_desktop.core.model.observation import Observation, tick
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_gateway.simulation.engine.faults import Slow, Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver
@@ -36,18 +36,18 @@ class SimulatedPast:
 
     Args:
         simulation: A new simulation without random faults.
-        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        now_ns: Returns the wall-clock time.
         speed: Simulated seconds per second, from the present on.
         on_present: Called once during the iteration, when the simulation has reached the present.
 
     Attributes:
-        since_ns: When the history begins, in nanoseconds since the epoch.
+        since_ns: When the history begins.
         cluster: The simulated cluster. It does not advance by itself until `observations` is exhausted.
         observations: A single-use iterator over what a monitor would have received, oldest first.
     """
 
     def __init__(
-        self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float, on_present: Callable[[], None]
+        self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_present: Callable[[], None]
     ) -> None:
         # The term is sampled at the first tick of each period by the wall clock. That must hold for the past, too.
         self.since_ns = (now_ns() // NS // _PERIOD_S * _PERIOD_S - PAST_S - _TICK_AT_S) * NS + NS // 2

@@ -10,7 +10,7 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 STARTING: Final = "The recorder is starting."
 MAX_UNWRITTEN_NS: Final = 60 * NS
@@ -23,14 +23,14 @@ def slowdown_of(state: ClusterState) -> int:
     return max((observer.capabilities.slowdown for observer in polling), default=1)
 
 
-def why_not_observing(state: ClusterState, now_ns: int) -> str:
+def why_not_observing(state: ClusterState, now_ns: EpochNs) -> str:
     """Return why the cluster's state is unknown; "" if the cluster is observed.
 
     A cluster is observed while a member reports, and also while its members are proved to be down.
 
     Args:
         state: The monitor's current state.
-        now_ns: The current time since the epoch, from `Monitor.now_ns`.
+        now_ns: The current time, from `Monitor.now_ns`.
     """
     health = assess(state, now_ns)
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
@@ -41,12 +41,12 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
     return health.detail or health.headline
 
 
-def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
+def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
     """Return why the cluster is not being recorded; "" if it is.
 
     Args:
         status: The recording status of a running monitor. None means that another process is recording.
-        now_ns: The time of the monitor's last observation, in nanoseconds since the epoch.
+        now_ns: The time of the monitor's last observation.
     """
     if status is None:
         return "Another process is recording this cluster. Stop it, or run this recorder as another user."

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.messages import Latency, Snapshot, StateChange, Stats
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _RECENT_NS: Final = 30 * NS
 """An older measurement is not sent any more."""
@@ -60,12 +60,12 @@ def _role(state: ClusterState, running: Collection[str], node: str) -> str:
     return role.value.capitalize()
 
 
-def measured_latency(report: MemberReport, now_ns: int) -> Latency | None:
+def measured_latency(report: MemberReport, now_ns: EpochNs) -> Latency | None:
     """Build the body of a `latency` message for a member that reports no RPC latency itself.
 
     Args:
         report: What the monitor knows about the member.
-        now_ns: The current time since the epoch, to leave out old entries of `report.measurements`.
+        now_ns: The current time, to leave out old entries of `report.measurements`.
 
     Returns:
         Statistics for status requests, peer round trips and each kind of write; None if there are no samples.

@@ -6,7 +6,7 @@ from typing import Any
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
-from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.timestamps import EpochNs, format_timestamp
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
@@ -18,12 +18,12 @@ class SimulationObserver:
 
     Args:
         cluster: The cluster. A node's events are observed from the first `send_status` for that node on.
-        now_ns: Returns the time for an observation, in nanoseconds since the epoch.
+        now_ns: Returns the time for an observation.
         on_observation: Called with each observation.
     """
 
     def __init__(
-        self, cluster: SimulatedCluster, now_ns: Callable[[], int], on_observation: Callable[[Observation], None]
+        self, cluster: SimulatedCluster, now_ns: Callable[[], EpochNs], on_observation: Callable[[Observation], None]
     ) -> None:
         self._cluster = cluster
         self._now_ns = now_ns

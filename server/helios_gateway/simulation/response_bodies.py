@@ -23,6 +23,7 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.timestamps import (
     NS,
     ZERO_TIME_S,
+    EpochNs,
     format_duration,
     format_timestamp,
 )
@@ -39,8 +40,8 @@ from helios_gateway.simulation.engine.reports import (
 HEALTHY_FOR_S: Final = 30.0
 """A peer counts as healthy for this long after its last reply (wire.md §3.1)."""
 
-WallNs = Callable[[float], int]
-"""Converts simulated seconds to wall-clock time in nanoseconds since the epoch."""
+WallNs = Callable[[float], EpochNs]
+"""Converts simulated seconds to wall-clock time."""
 
 # Status
 
@@ -67,7 +68,7 @@ def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
     Args:
         view: The node's state.
         now_s: The current time, in simulated seconds.
-        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+        wall_ns: Converts simulated seconds to wall-clock time.
     """
     aggregated = latency_by_rpc(view.latency.values())
     return Latency(aggregated=aggregated, peers=peer_table(view, now_s, wall_ns)) if aggregated else None
@@ -103,7 +104,7 @@ def peer_table(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, PeerL
     Args:
         view: The state of the node that has measured the latency.
         now_s: The current time, in simulated seconds.
-        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+        wall_ns: Converts simulated seconds to wall-clock time.
     """
     return {peer: peer_latency(peer, record, now_s, wall_ns) for peer, record in view.latency.items()}
 
@@ -115,7 +116,7 @@ def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -
         peer: The peer's id.
         record: What a node has measured for this peer.
         now_s: The current time, in simulated seconds.
-        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+        wall_ns: Converts simulated seconds to wall-clock time.
     """
     contact_s = record.last_contact_s
     return PeerLatency(
@@ -246,7 +247,7 @@ def uptime_history(node: str, record: UptimeRecord, now_s: float, wall_ns: WallN
         node: The node's name.
         record: The runs and events of the node's process.
         now_s: The current time, in simulated seconds.
-        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+        wall_ns: Converts simulated seconds to wall-clock time.
     """
     events = tuple(
         UptimeEvent(

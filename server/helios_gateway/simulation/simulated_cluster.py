@@ -26,7 +26,7 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
     UptimeStatistics,
 )
-from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S
+from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S, EpochNs
 from helios_gateway.backend import (
     NO_STATUS,
     Extras,
@@ -73,25 +73,25 @@ class SimulationClock:
 
     Args:
         simulated_s: The simulated time of the first point.
-        wall_ns: The wall-clock time of the first point, in nanoseconds since the epoch.
+        wall_ns: The wall-clock time of the first point.
     """
 
-    def __init__(self, simulated_s: float, wall_ns: int) -> None:
+    def __init__(self, simulated_s: float, wall_ns: EpochNs) -> None:
         self._simulated_s = [simulated_s]
         self._wall_ns = [wall_ns]
         self._now_s, self._now_ns = simulated_s, wall_ns
 
-    def advance(self, simulated_s: float, wall_ns: int) -> None:
-        """Record that the simulation has reached `simulated_s` at `wall_ns`, in nanoseconds since the epoch.
+    def advance(self, simulated_s: float, wall_ns: EpochNs) -> None:
+        """Record that the simulation has reached `simulated_s` at `wall_ns`.
 
         The speed counts as constant since the last `add_point`.
         """
         self._now_s, self._now_ns = simulated_s, wall_ns
 
-    def add_point(self, simulated_s: float, wall_ns: int) -> None:
+    def add_point(self, simulated_s: float, wall_ns: EpochNs) -> None:
         """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes.
 
-        The simulation has reached `simulated_s` simulated seconds at `wall_ns`, in nanoseconds since the epoch.
+        The simulation has reached `simulated_s` simulated seconds at `wall_ns`.
         """
         self.advance(simulated_s, wall_ns)
         self._simulated_s.append(simulated_s)
@@ -100,22 +100,22 @@ class SimulationClock:
             # Keep the first point, so that no time is converted to one before the start of the cluster.
             del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2], self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
-    def resume(self, wall_ns: int) -> None:
+    def resume(self, wall_ns: EpochNs) -> None:
         """Record a jump of the wall clock, if there was one. Call it before each step of the simulation.
 
         After a jump, such as a laptop's sleep, simulated times from now on are mapped from `wall_ns`. Earlier ones keep
         their wall-clock times.
 
         Args:
-            wall_ns: The time since the epoch from which the simulation continues. Nothing changes if it is close to the
-                time of the last `advance`.
+            wall_ns: The time from which the simulation continues. Nothing changes if it is close to the time of the
+                last `advance`.
         """
         if abs(wall_ns - self._now_ns) > _CLOCK_JUMP_NS:
             self.add_point(self._now_s, self._now_ns)
             self.add_point(self._now_s, wall_ns)
 
-    def wall_ns(self, simulated_s: float) -> int:
-        """Convert a simulated time to wall-clock time, in nanoseconds since the epoch.
+    def wall_ns(self, simulated_s: float) -> EpochNs:
+        """Convert a simulated time to wall-clock time.
 
         A time before the constructor's `simulated_s` is extrapolated at real-time speed. A time that the
         simulation has not reached yet gives the wall-clock time of the last `advance`.
@@ -140,7 +140,7 @@ class SimulatedAdmin:
     Args:
         view: Returns the state of the node with the given name.
         now_s: Returns the simulated time.
-        wall_ns: Converts simulated seconds to nanoseconds since the epoch.
+        wall_ns: Converts simulated seconds to wall-clock time.
     """
 
     def __init__(self, view: Callable[[str], NodeView], now_s: Callable[[], float], wall_ns: WallNs) -> None:
@@ -237,7 +237,7 @@ class SimulatedCluster:
 
     Args:
         simulation: The simulation to advance and serve.
-        now_ns: Returns the wall-clock time, in nanoseconds since the epoch.
+        now_ns: Returns the wall-clock time.
         speed: Simulated seconds per second.
         since_ns: A wall-clock time in the past at which the simulation starts. It is then paused until `catch_up`
             reaches the present. None starts now.
@@ -255,9 +255,9 @@ class SimulatedCluster:
         self,
         simulation: Simulation,
         *,
-        now_ns: Callable[[], int],
+        now_ns: Callable[[], EpochNs],
         speed: float = 1.0,
-        since_ns: int | None = None,
+        since_ns: EpochNs | None = None,
         description: str = "",
     ) -> None:
         self._simulation = simulation
@@ -346,8 +346,8 @@ class SimulatedCluster:
         self._publish(events)
         return events
 
-    def time_ns(self) -> int:
-        """Return the current simulated time, converted to wall-clock nanoseconds since the epoch."""
+    def time_ns(self) -> EpochNs:
+        """Return the current simulated time, converted to wall-clock time."""
         return self._clock.wall_ns(self._simulation.now_s)
 
     def catch_up(self, seconds: float, *, is_present: bool = False) -> None:

@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import Rise
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
 MAX_GAP_NS: Final = 30 * NS
@@ -24,8 +24,8 @@ def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
     return sum(took_ns - gap_ns * writes for took_ns, writes in steps) <= 0
 
 
-def was_busy_at(evidence: Evidence, at_ns: int) -> bool:
-    """Return whether the cluster was busy until about this time or later, in nanoseconds since the epoch."""
+def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
+    """Return whether the cluster was busy until about this time or later."""
     rises = evidence.state.writes.rises
     return is_busy(evidence, rises) and at_ns - rises[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
 
@@ -66,6 +66,6 @@ def have_commits_ended(evidence: Evidence) -> bool:
     return is_busy(evidence, evidence.state.writes.rises) and is_commit_overdue(evidence)
 
 
-def has_committed_since(evidence: Evidence, since_ns: int) -> bool:
-    """Return whether something was certainly committed after `since_ns`, in nanoseconds since the epoch."""
+def has_committed_since(evidence: Evidence, since_ns: EpochNs) -> bool:
+    """Return whether something was certainly committed after `since_ns`."""
     return any(rise.after_ns > since_ns for rise in evidence.state.writes.rises[-1:])

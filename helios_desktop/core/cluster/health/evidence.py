@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
 _LAST_COMMIT_NS: Final = 2 * NS
@@ -25,17 +25,17 @@ class PeerContact(Struct, frozen=True, gc=False):
     Attributes:
         is_lost: Whether the messages have stopped; None if the report proves nothing.
         silent_ns: How long the expected messages had been missing at the time of the report.
-        contact_ns: A message arrived at this time (since the Unix epoch) or later; None if no message is known.
+        contact_ns: A message arrived at this time or later; None if no message is known.
         observation: The member's report.
         hung_ns: The part of `silent_ns` since the peer last refused a request; all of it if the peer never did, and 0
             while the peer is refusing requests.
     """
 
     is_lost: bool | None
-    silent_ns: int
-    contact_ns: int | None
+    silent_ns: EpochNs
+    contact_ns: EpochNs | None
     observation: Observation
-    hung_ns: int
+    hung_ns: EpochNs
 
 
 class Evidence:
@@ -187,10 +187,10 @@ class Evidence:
         elections = self.state.leaderships[-1:] if self.capabilities.pushes_changes else ()
         return all((span.elected_ns or 0) <= status.at_ns for span in elections)
 
-    def is_running(self, node: str, since_ns: int) -> bool:
+    def is_running(self, node: str, since_ns: EpochNs) -> bool:
         """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`.
 
-        `node` is the member's id, and `since_ns` is in nanoseconds since the Unix epoch.
+        `node` is the member's id.
         """
         observer = self.valid.get(node)
         if observer is None or observer.freshness.steady_ns is None:

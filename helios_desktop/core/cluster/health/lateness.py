@@ -5,7 +5,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, BlindSpan, ClusterState
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
 """Ticks are a second apart. The rest is the shortest delay for which a member is blamed."""
@@ -15,12 +15,12 @@ _NAP_NS: Final = 30 * NS
 """What was found before a longer sleep is no news. Our choice: three times the delay of timers under App Nap."""
 
 
-def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> ClusterState:
+def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
     """Return the state advanced to the next observation, with a record of any delay or sleep of the monitor itself.
 
     Args:
         state: The state before the observation.
-        now_ns: When the observation was received, since the Unix epoch.
+        now_ns: When the observation was received.
         is_tick: Whether the observation is a tick.
     """
     last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
@@ -43,23 +43,23 @@ def lateness_doubt(state: ClusterState) -> str:
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
 
 
-def has_slept(state: ClusterState, since_ns: int) -> bool:
-    """Return whether the monitor resumed from a sleep at or after `since_ns` (since the Unix epoch).
+def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
+    """Return whether the monitor resumed from a sleep at or after `since_ns`.
 
     A sleep is a pause of more than 3 s between two ticks, as when the machine is suspended.
     """
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
 
 
-def awake_since_ns(state: ClusterState) -> int:
-    """Return when the monitor's last sleep ended, since the Unix epoch; the present if no tick has followed it yet."""
+def awake_since_ns(state: ClusterState) -> EpochNs:
+    """Return when the monitor's last sleep ended; the present if no tick has followed it yet."""
     if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
         return state.now_ns
     return 0 if state.last_sleep is None else state.last_sleep.until_ns or 0
 
 
-def fresh_since_ns(state: ClusterState) -> int:
-    """Return the time (since the Unix epoch) from which a finding or a status counts as new at the last tick.
+def fresh_since_ns(state: ClusterState) -> EpochNs:
+    """Return the time from which a finding or a status counts as new at the last tick.
 
     This is the time of the last tick, or 0 before the first. If that tick ended a sleep of the monitor of up to 30 s,
     the tick stands for the missed ticks, and the result is just after the start of the sleep.

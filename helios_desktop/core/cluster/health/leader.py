@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS
 """A follower notices by then that its leader is gone. In our runs, a Go follower took up to 8 s."""
@@ -94,16 +94,16 @@ def is_reported_stopped(observer: ObserverState) -> bool:
     return observer.report.stopped is not None and observer.connection.opened_ns is not None
 
 
-def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
+def find_elections(state: ClusterState, since_ns: EpochNs) -> list[LeadershipSpan]:
     """Return the first span of each leader whose election was seen after `since_ns`, oldest first.
 
-    The spans are from `state.leaderships`. `since_ns` is in nanoseconds since the Unix epoch.
+    The spans are from `state.leaderships`.
     """
     return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
 
 
-def election_time_ns(state: ClusterState, span: LeadershipSpan) -> int | None:
-    """Return when the leader of `span`, one of `state.leaderships`, was elected, since the Unix epoch.
+def election_time_ns(state: ClusterState, span: LeadershipSpan) -> EpochNs | None:
+    """Return when the leader of `span`, one of `state.leaderships`, was elected.
 
     The result is None if the election was not seen, or was only noticed at the end of a period without any status.
     """

@@ -24,7 +24,7 @@ from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, Wr
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
 _MAX_UNSEEN_NS: Final = 60 * NS
@@ -407,10 +407,10 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
     return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history
 
 
-def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: int) -> WriteHistory:
+def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
     """Return `history` with its period of slow writes extended to `now_ns` if `verdict` says that they are slow.
 
-    The period is forgotten after ten minutes without slow writes. `now_ns` counts from the Unix epoch.
+    The period is forgotten after ten minutes without slow writes.
     """
     if verdict.writes is Writes.SLOW:
         return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)

@@ -22,7 +22,7 @@ from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason, Silence
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.report import MemberReport, Role, Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
 """Peers report their contact with a member within this time. Our choice: counting etcd's links takes 6 to 8 s."""
@@ -507,14 +507,14 @@ _CASES: Final[tuple[Callable[[_Member], MemberHealth | None], ...]] = (
 )
 
 
-def is_any_back(lost: Mapping[str, int], evidence: Evidence) -> bool:
+def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
     """Return whether the latest write proves that at least one of the lost voters is back.
 
     The write must have been seen after all times in `lost`. It is proof if the remaining voters are too few
     for a quorum, or if they are all followers in the write's term, so that a lost voter must be the leader.
 
     Args:
-        lost: By member id, when the member was last shown to be lost, in nanoseconds since the Unix epoch.
+        lost: By member id, when the member was last shown to be lost.
         evidence: The valid reports.
     """
     voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises

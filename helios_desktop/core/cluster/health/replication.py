@@ -8,6 +8,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.state import ClusterState, NodeState, observers_by_node
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.messages import Stats
+from helios_desktop.core.model.timestamps import EpochNs
 
 HIGH_LAG: Final = 1_000
 """A lag of fewer entries is not worth mentioning. Our choice of a round number."""
@@ -36,8 +37,6 @@ class LinkHealth(StrEnum):
 class Link(Struct, frozen=True, gc=False):
     """The replication from the leader to one member. None means unknown.
 
-    All `*_ns` fields are points in time since the Unix epoch, not durations.
-
     Attributes:
         source: The leader's id.
         target: The member's id.
@@ -61,8 +60,8 @@ class Link(Struct, frozen=True, gc=False):
     latency: Stats | None = None
     latency_ns: int | None = None
     index: int | None = None
-    index_ns: int | None = None
-    reachability_ns: int | None = None
+    index_ns: EpochNs | None = None
+    reachability_ns: EpochNs | None = None
 
     @property
     def latency_ms(self) -> float | None:
@@ -70,8 +69,8 @@ class Link(Struct, frozen=True, gc=False):
         return _typical_ms(self.latency)
 
     @property
-    def reported_ns(self) -> int | None:
-        """The time of the latest report about the link, since the Unix epoch; None if there is no report."""
+    def reported_ns(self) -> EpochNs | None:
+        """The time of the latest report about the link; None if there is no report."""
         times_ns = (self.lag_ns, self.latency_ns, self.index_ns, self.reachability_ns)
         return max((at_ns for at_ns in times_ns if at_ns is not None), default=None)
 

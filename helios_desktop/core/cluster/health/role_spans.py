@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
 """The maximum number of spans that are kept per node. Our choice, to limit the size of the state."""
@@ -22,7 +22,7 @@ Spans = tuple[RoleSpan, ...]
 
 
 def update_role_spans(
-    spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: int
+    spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: EpochNs
 ) -> Mapping[str, Spans]:
     """Begin a new span for each member whose role, term or reachability changed, and end those of removed members.
 
@@ -30,7 +30,7 @@ def update_role_spans(
         spans: The spans so far by member id, oldest first.
         health: The new view, with the role and the reachability of each member.
         nodes: The figures of each member, for its term.
-        now_ns: When the new spans begin, since the Unix epoch.
+        now_ns: When the new spans begin.
 
     Returns:
         The new `ClusterState.role_spans`; `spans` itself if nothing changed.
@@ -86,8 +86,8 @@ def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
     return (*spans, span)[-MAX_ROLE_SPANS:]
 
 
-def member_since_ns(state: ClusterState, node: str) -> int:
-    """Return when the current membership of `node` began, since the Unix epoch; 0 if the node is not a member.
+def member_since_ns(state: ClusterState, node: str) -> EpochNs:
+    """Return when the current membership of `node` began; 0 if the node is not a member.
 
     The result goes back only as far as `state.role_spans`.
     """

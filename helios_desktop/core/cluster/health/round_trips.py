@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.report import RequestCounts
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
 """As for a slow log sync, which a round trip includes. Healthy Go nodes on a busy machine often exceeded 100 ms."""
@@ -32,16 +32,16 @@ class Interval(NamedTuple):
     """The leader's requests to one follower between two reports.
 
     Attributes:
-        since_ns: The time of the earlier report, since the Unix epoch.
-        at_ns: The time of the later report, since the Unix epoch.
+        since_ns: The time of the earlier report.
+        at_ns: The time of the later report.
         answered: How many requests were answered in between.
         failed: How many requests failed in between.
         typical_ms: The typical round trip of the last hundred requests; 0 if unknown.
         is_slow: Whether `typical_ms` counts as slow for this link.
     """
 
-    since_ns: int
-    at_ns: int
+    since_ns: EpochNs
+    at_ns: EpochNs
     answered: int
     failed: int
     typical_ms: float

@@ -16,6 +16,7 @@ from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import EpochNs
 
 
 class RoleInterval(Struct, frozen=True, gc=False):
@@ -24,15 +25,14 @@ class RoleInterval(Struct, frozen=True, gc=False):
     Attributes:
         role: The node's Raft role.
         term: The node's own term; None if unknown.
-        since_ns: The start, since the Unix epoch.
         until_ns: The end; the current time if the period lasts.
         reachability: The node's `MemberHealth.reachability` during the period.
     """
 
     role: Role
     term: int | None
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     reachability: Reachability = Reachability.UNKNOWN
 
 
@@ -42,7 +42,6 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
     Attributes:
         leader: None if there was no leader, or the leader is unknown.
         term: The leader's term, if known.
-        since_ns: The start, since the Unix epoch.
         until_ns: The end; the time of the state if the period lasts.
         is_known: False if it is unknown whether there was a leader, or which.
         outage: If there was no leader, the outage of which this is the certain part. Its `text` is the duration to
@@ -52,19 +51,19 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
 
     leader: str | None
     term: int | None
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     is_known: bool = True
     outage: Outage | None = None
     is_blind: bool = False
 
 
-def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
+def role_intervals(spans: Spans, now_ns: EpochNs) -> tuple[RoleInterval, ...]:
     """Return the roles of one node, oldest first, without the periods in which it was not a member.
 
     Args:
         spans: The node's entry in `ClusterState.role_spans`.
-        now_ns: The end of the last interval, since the Unix epoch.
+        now_ns: The end of the last interval.
     """
     ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
     return tuple(
@@ -134,11 +133,11 @@ def _uncertain_ends(
             yield LeadershipInterval(None, None, interval.until_ns, until_ns, is_known=False)
 
 
-def kept_since_ns(state: ClusterState) -> int | None:
+def kept_since_ns(state: ClusterState) -> EpochNs | None:
     """Return the time from which the state's leaderships, blind spans and outages are complete.
 
     Returns:
-        Nanoseconds since the Unix epoch; None if none of these lists has reached `MAX_SPANS`, so nothing was dropped.
+        None if none of these lists has reached `MAX_SPANS`, so nothing was dropped.
     """
     starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
     if len(state.outages) >= MAX_SPANS:
@@ -155,10 +154,7 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
     return intervals[position - 1] if position and at_ns < intervals[position - 1].until_ns else None
 
 
-def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status.
-
-    Both times are nanoseconds since the Unix epoch.
-    """
+def unknown_ns(state: ClusterState, since_ns: EpochNs, until_ns: EpochNs) -> int:
+    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status."""
     blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
     return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)

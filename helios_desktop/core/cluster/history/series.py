@@ -27,7 +27,7 @@ from helios_desktop.core.cluster.state import ClusterState, IntervalMean, Observ
 from helios_desktop.core.model.messages import MAX_TEXT, Latency, Metric, PeerLatency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
 CAPACITY: Final = 14_400
@@ -772,12 +772,12 @@ def new_samples(store: SeriesStore, since: Versions) -> bytes:
     )
 
 
-def split_samples(samples: bytes, at_ns: int, known: bytes = b"") -> tuple[bytes, bytes]:
+def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[bytes, bytes]:
     """Split encoded samples at a time.
 
     Args:
         samples: Bytes from `new_samples`.
-        at_ns: The time, since the Unix epoch.
+        at_ns: The time.
         known: Encoded samples. A sample at exactly `at_ns` goes into the first part only if it is among them.
 
     Returns:

@@ -17,16 +17,16 @@ from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
 from helios_desktop.core.model.sentences import members_text, sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.net.failures import explain
 
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
-TimeText = Callable[[int], str]
-"""Formats a time in nanoseconds since the Unix epoch."""
+TimeText = Callable[[EpochNs], str]
+"""Formats a time."""
 
 
-def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
+def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
     """Return the advice for the main fault of an incident, and the first step for each other cause.
 
     Commands are for a POSIX shell. A command is left out if one of its values is unknown or unusual.
@@ -34,8 +34,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     Args:
         incident: An open or a closed incident.
         state: Supplies the addresses of the members, the votes and the kind of cluster.
-        time_text: Formats a time in nanoseconds since the Unix epoch.
-        over_ns: When the incident ended, or was last seen, since the Unix epoch; None while it lasts.
+        time_text: Formats a time.
+        over_ns: When the incident ended, or was last seen; None while it lasts.
     """
     faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
     by_cause: dict[str, list[Step]] = {}
@@ -90,7 +90,7 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
     Args:
         state: The current state. If the health is unknown, advice about the connections takes precedence.
-        time_text: Formats a time in nanoseconds since the Unix epoch.
+        time_text: Formats a time.
     """
     is_unknown = state.health.level is Health.UNKNOWN
     found = (_proved_steps(state, time_text) or list(_connection_steps(state))) if is_unknown else []
@@ -113,7 +113,7 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
     Args:
         node: The member's id.
         state: The current state.
-        time_text: Formats a time in nanoseconds since the Unix epoch.
+        time_text: Formats a time.
     """
     found: list[Step] = []
     for incident in state.open_incidents:

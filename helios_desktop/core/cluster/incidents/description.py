@@ -37,7 +37,7 @@ from helios_desktop.core.model.incident import (
 )
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
 from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 MIN_RANGE_NS: Final = 60 * NS
 MAX_MARKS: Final = 9
@@ -65,12 +65,11 @@ class TimelineMark(NamedTuple):
     The list and the graphs show the same number.
 
     Attributes:
-        at_ns: The time, in nanoseconds since the Unix epoch.
         what: What happened.
         more: The less important rest of the text, or "".
     """
 
-    at_ns: int
+    at_ns: EpochNs
     what: str
     more: str = ""
 
@@ -102,8 +101,6 @@ class EvidenceLine(NamedTuple):
 class IncidentDescription:
     """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
 
-    Times are nanoseconds since the Unix epoch.
-
     Attributes:
         incident: The latest known version of the incident.
         title: What happened, without a full stop: `node1 had a slow disk`.
@@ -126,8 +123,8 @@ class IncidentDescription:
     title: str
     duration: str
     period: str
-    span_ns: tuple[int, int]
-    range_ns: tuple[int, int]
+    span_ns: tuple[EpochNs, EpochNs]
+    range_ns: tuple[EpochNs, EpochNs]
     why: str
     impact: Statement
     marks: tuple[TimelineMark, ...]
@@ -158,7 +155,7 @@ def _joined(what: str, more: str) -> str:
 
 
 def describe_incident(
-    incident: Incident, state: ClusterState, zone: Zone, last_ns: int | None = None
+    incident: Incident, state: ClusterState, zone: Zone, last_ns: EpochNs | None = None
 ) -> IncidentDescription:
     """Return the description of an incident. This reads no file, and is fast.
 
@@ -167,8 +164,7 @@ def describe_incident(
             version is used.
         state: The current state, or any other that knows the addresses of the members.
         zone: The time zone for the times in the texts.
-        last_ns: When the incident was last observed (`IncidentRow.last_ns`), since the Unix epoch. Only needed if its
-            end was not recorded.
+        last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
     """
     lasting = next(
         (other_incident for other_incident in state.open_incidents if other_incident.key == incident.key), None

@@ -15,6 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Fault, Incident
 from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import EpochNs
 
 END_UNKNOWN: Final = "end unknown"
 
@@ -25,7 +26,7 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
     Attributes:
         incident: The incident. It is also marked as closed if its trouble was over when its run ended.
         severity: The incident's severity.
-        at_ns: When the incident began, since the Unix epoch.
+        at_ns: When the incident began.
         last_ns: The present if the incident `is_open`; otherwise when it was last observed.
         is_open: Whether a monitor still tracks the incident.
         duration_ns: How long the incident lasted at least.
@@ -39,8 +40,8 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
 
     incident: Incident
     severity: Severity
-    at_ns: int
-    last_ns: int
+    at_ns: EpochNs
+    last_ns: EpochNs
     is_open: bool
     duration_ns: int
     duration: str
@@ -51,12 +52,12 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
     summary: str
 
 
-def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> IncidentRow:
+def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False) -> IncidentRow:
     """Return the texts and times with which a list shows an incident.
 
     Args:
         incident: The latest known version of the incident.
-        last_ns: The current time if `is_open`; otherwise when the incident was last observed. Since the Unix epoch.
+        last_ns: The current time if `is_open`; otherwise when the incident was last observed.
         is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is cut off at `last_ns`.
     """
     is_open, is_over = is_open and not incident.is_closed, incident.over_ns is not None
@@ -128,8 +129,8 @@ def can_affect_writes(incident: Incident) -> bool:
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 
-def open_rows(state: ClusterState, now_ns: int) -> list[IncidentRow]:
-    """Return one row per open incident of a running monitor. `now_ns` is the current time since the Unix epoch."""
+def open_rows(state: ClusterState, now_ns: EpochNs) -> list[IncidentRow]:
+    """Return one row per open incident of a running monitor."""
     return [incident_row(incident, now_ns, is_open=True) for incident in state.open_incidents]
 
 

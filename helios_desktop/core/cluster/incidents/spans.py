@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Ending, Span
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
 """The `Span.node` of what blames no member."""
@@ -136,11 +136,11 @@ class TickFindings:
             )
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
-    def leader_before(self, at_ns: int, within_ns: int) -> str | None:
+    def leader_before(self, at_ns: EpochNs, within_ns: int) -> str | None:
         """Return the id of the last member that became leader before a time; None if there is no such member.
 
         Args:
-            at_ns: The time, since the Unix epoch.
+            at_ns: The time.
             within_ns: If that leadership ended more than this long before `at_ns`, the result is None.
         """
         for span in reversed(self.facts.state.leaderships[-20:]):

@@ -31,7 +31,7 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
 
@@ -183,12 +183,12 @@ def close_connection(observer: ObserverState) -> ObserverState:
     )
 
 
-def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
+def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
     """Return the observer with its message rates, confirmed unsubscribes and staleness updated. Call this per tick.
 
     Args:
         observer: Returned itself if nothing changed.
-        now_ns: The time of the tick, since the Unix epoch.
+        now_ns: The time of the tick.
     """
     traffic = _update_rates(observer.traffic, now_ns)
     if observer.connection.phase is Phase.LIVE:
@@ -261,13 +261,13 @@ def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
 
 
 def end_gap(
-    gaps: Gaps, now_ns: int, observer: str, cause: str, topic: Topic | None = None, *, lost: int | None = None
+    gaps: Gaps, now_ns: EpochNs, observer: str, cause: str, topic: Topic | None = None, *, lost: int | None = None
 ) -> tuple[Gaps, Gap | None]:
     """End the open gap with this observer, cause and topic.
 
     Args:
         gaps: All gaps, oldest first.
-        now_ns: When the gap ends, since the Unix epoch.
+        now_ns: When the gap ends.
         observer: The observer's name; "" for a topic that the user turned off.
         cause: The `Gap.cause`, such as "disconnected".
         topic: The gap's topic. None matches only a gap without a topic.
@@ -291,10 +291,10 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
     return None
 
 
-def end_gaps_of_removed(gaps: Gaps, now_ns: int, observers: frozenset[str]) -> Gaps:
+def end_gaps_of_removed(gaps: Gaps, now_ns: EpochNs, observers: frozenset[str]) -> Gaps:
     """Return `gaps` with the open gaps of `observers`, the gateways of removed members, ended at `now_ns`.
 
-    `observers` has `ObserverState.name` values, and `now_ns` is in nanoseconds since the Unix epoch.
+    `observers` has `ObserverState.name` values.
     """
     return tuple(
         replace(gap, until_ns=max(now_ns, gap.since_ns)) if gap.until_ns is None and gap.observer in observers else gap
@@ -367,11 +367,11 @@ def is_reported_down(observer: ObserverState) -> bool:
     return observer.report.stopped is not None
 
 
-def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STATUS_OVERDUE_NS) -> bool:
+def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int = STATUS_OVERDUE_NS) -> bool:
     """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`.
 
-    `now_ns` is the current time since the Unix epoch. The result is False if the connection is not live, or the gateway
-    reports that its node is stopped.
+    The result is False if the connection is not live, or the gateway reports that its
+    node is stopped.
     """
     if (
         observer.connection.phase is not Phase.LIVE
@@ -385,8 +385,8 @@ def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STA
     return now_ns - max(observer.connection.opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
 
 
-def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
-    """Return why a server's status messages are missing at `now_ns` (since the Unix epoch).
+def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
+    """Return why a server's status messages are missing at `now_ns`.
 
     Returns:
         `RAFT_NOT_ENABLED`, `STATUS_TIMED_OUT`, `STATUS_BY_REST` (statuses arrive only by REST) or `NO_STATUS`.

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.state import CounterSample, IntervalMean, Obser
 from helios_desktop.core.model.messages import Latency, Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Role, Sourced
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import Topic
 
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
@@ -55,11 +56,11 @@ def _is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) ->
     return not (observer.freshness.is_stale and is_status_due)
 
 
-def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | None:
+def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
     """Return the server's last reported latency; None if there is none, or it is outdated at `now_ns`.
 
     A latency is outdated if its connection or process has ended, statuses are overdue, or the node has since become a
-    follower, which sends no RPCs. `now_ns` counts from the Unix epoch.
+    follower, which sends no RPCs.
     """
     latency, role = observer.report.latency, observer.report.role
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
@@ -67,8 +68,8 @@ def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | 
     return latency if _is_present(latency, observer, now_ns) else None
 
 
-def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric]:
-    """Return the server's custom metrics that are still current at `now_ns` (since the Unix epoch), by name.
+def present_metrics(observer: ObserverState, now_ns: EpochNs) -> Mapping[str, Metric]:
+    """Return the server's custom metrics that are still current at `now_ns`, by name.
 
     The result is empty if the connection or process that reported them has ended, reports are overdue, or the topic is
     turned off. A metric that messages have lacked for 7.5 s is left out, because it may have been deleted.
@@ -86,13 +87,13 @@ def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric
     }
 
 
-def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
+def sample_reported(before: ObserverState, after: ObserverState, now_ns: EpochNs) -> ObserverState:
     """Return `after` with updated samples of the commit index, the latency and the counters, for rates and means.
 
     Args:
         before: The observer before the observation.
         after: The observer with the new report. Only the parts that the observation replaced are sampled.
-        now_ns: When the observation was received, since the Unix epoch.
+        now_ns: When the observation was received.
     """
     if after.report.status is not before.report.status:
         after = _sample_commits(before, after, now_ns)
@@ -101,11 +102,11 @@ def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) ->
     return after if after.report.metrics is before.report.metrics else _sample(after, now_ns, is_reported=True)
 
 
-def sample_resting(observer: ObserverState, now_ns: int) -> ObserverState:
+def sample_resting(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
     """Return the observer with its `counter_samples` renewed after 7.5 s, so that an idle counter gets a rate of 0.
 
-    Call this at each tick, with the tick's time since the Unix epoch as `now_ns`. Samples of outdated metrics are
-    dropped. If nothing changes, `observer` itself is returned.
+    Call this at each tick, with the tick's time as `now_ns`. Samples of outdated metrics are dropped. If nothing
+    changes, `observer` itself is returned.
     """
     return _sample(observer, now_ns, is_reported=False)
 

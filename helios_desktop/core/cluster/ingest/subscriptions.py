@@ -8,6 +8,7 @@ from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.observation import RECEIVING, Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import Topic
 
 
@@ -16,13 +17,13 @@ def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:
     return [span for span in state.off_spans if span.topic is topic]
 
 
-def off_since_ns(state: ClusterState, topic: Topic) -> int | None:
-    """Return when the user turned a topic off, since the Unix epoch; None if the topic is on."""
+def off_since_ns(state: ClusterState, topic: Topic) -> EpochNs | None:
+    """Return when the user turned a topic off; None if the topic is on."""
     return next((span.since_ns for span in off_spans(state, topic) if span.until_ns is None), None)
 
 
-def status_resumed_ns(state: ClusterState) -> int:
-    """Return when the user last turned the Status topic back on, since the Unix epoch; 0 for never."""
+def status_resumed_ns(state: ClusterState) -> EpochNs:
+    """Return when the user last turned the Status topic back on; 0 for never."""
     return max((span.until_ns or 0 for span in off_spans(state, Topic.STATUS)), default=0)
 
 

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Span
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
 """A finding that comes back within four of etcd's measurements is the same, as with Prometheus' `keep_firing_for`."""
@@ -36,16 +36,13 @@ class Facts:
     writes: WriteVerdict
 
     @property
-    def now_ns(self) -> int:
-        """The time at which the rules are evaluated (`state.now_ns`), since the Unix epoch."""
+    def now_ns(self) -> EpochNs:
+        """The time at which the rules are evaluated (`state.now_ns`)."""
         return self.state.now_ns
 
     @property
-    def outage_since_ns(self) -> int | None:
-        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage.
-
-        The time is in nanoseconds since the Unix epoch.
-        """
+    def outage_since_ns(self) -> EpochNs | None:
+        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
         return self.state.outages[-1].began_ns[1] if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> Span | None:

@@ -32,7 +32,7 @@ from helios_desktop.core.model.report import (
     safe_name,
     with_status,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
@@ -47,7 +47,7 @@ _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 
 
 def apply_status(
-    report: MemberReport, status: Status, observation: Observation, times_ns: tuple[int, int], *, is_unled: bool
+    report: MemberReport, status: Status, observation: Observation, times_ns: tuple[EpochNs, int], *, is_unled: bool
 ) -> MemberReport:
     """Return the report, updated with a status.
 
@@ -55,8 +55,8 @@ def apply_status(
         report: The node's report so far.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        times_ns: The earliest time, in epoch nanoseconds by our clock, at which the status can have been made; and the
-            gateway's clock minus ours.
+        times_ns: The earliest time, by our clock, at which the status can have been made; and the gateway's clock minus
+            ours.
         is_unled: If the status names no leader, the node has none. Some servers never name one.
     """
     role, peers, (after_ns, offset_ns) = role_of(status.state), status.peer_details, times_ns

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
 from helios_desktop.core.sources.helios.rest import LoginAnswer, login_paths, token_expiry_s
 from helios_desktop.core.sources.net.failures import Failure
@@ -28,7 +28,7 @@ _NEVER_ARRIVED: Final = frozenset({Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.TLS}
 
 
 class Tokens:
-    """The token of one session, and when to renew it. Times are in epoch nanoseconds.
+    """The token of one session, and when to renew it.
 
     Args:
         given: The token that the user supplied; "" for none.
@@ -58,27 +58,27 @@ class Tokens:
             if has_login:
                 self.renew_ns = self._expires_soon_ns = self.expires_ns - int(RENEW_BEFORE_EXPIRY_S * NS)
 
-    def needs_login(self, now_ns: int) -> bool:
+    def needs_login(self, now_ns: EpochNs) -> bool:
         """Return whether a token must be fetched before connecting: there is none, or it expires soon.
 
-        Without a username to log in with, the result is always False. `now_ns` is the current epoch time.
+        Without a username to log in with, the result is always False.
         """
         if not self._has_login:
             return False
         return not self.token or (self._expires_soon_ns is not None and now_ns >= self._expires_soon_ns)
 
-    def should_renew(self, now_ns: int) -> bool:
+    def should_renew(self, now_ns: EpochNs) -> bool:
         """Return whether to renew the token before a reconnect, although it may still be valid.
 
         True if the user supplied the token, or it is at least `FRESH_TOKEN_S` old. Always False without a username,
-        and after a renewal has failed permanently. `now_ns` is the current epoch time.
+        and after a renewal has failed permanently.
         """
         if not self._has_login or self._has_given_up:
             return False
         return self._received_ns is None or now_ns - self._received_ns >= int(FRESH_TOKEN_S * NS)
 
-    def apply_login(self, answer: LoginAnswer, now_ns: int) -> None:
-        """Store the token from a login or refresh received at `now_ns` (epoch time), and schedule its renewal."""
+    def apply_login(self, answer: LoginAnswer, now_ns: EpochNs) -> None:
+        """Store the token from a login or refresh received at `now_ns`, and schedule its renewal."""
         self._received_ns = now_ns
         self._has_given_up = False
         self.token = answer.token
@@ -89,12 +89,12 @@ class Tokens:
         self._expires_soon_ns = self.expires_ns - int(renew_before_s * NS)
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
-    def explain_refusal(self, failure: Failure, now_ns: int) -> Failure:
+    def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
         """Return the `failure` of a refused request with a diagnosis: the token is missing, expired or refused.
 
         An existing diagnosis stays. If there is a username but no token, the result says that no login path was found.
 
-        `now_ns` is the current epoch time, which is compared with the token's expiry.
+        `now_ns` is the current time, which is compared with the token's expiry.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
@@ -109,11 +109,11 @@ class Tokens:
         self.token = self.refresh_token = ""
         self.expires_ns = self.renew_ns = self._expires_soon_ns = self._received_ns = None
 
-    def renewal_failed(self, now_ns: int, *, permanent: bool, retry_after_s: float = 0.0) -> None:
+    def renewal_failed(self, now_ns: EpochNs, *, permanent: bool, retry_after_s: float = 0.0) -> None:
         """Keep the token, which may be valid until it expires, and schedule the next renewal.
 
         Args:
-            now_ns: The current epoch time.
+            now_ns: The current time.
             permanent: Schedule no further renewal.
             retry_after_s: The wait that the server asks for. The actual wait is at least `RENEWAL_RETRY_S`.
         """
@@ -183,10 +183,10 @@ class Authenticator:
         self._request = _Request(self._requests)
         return Refresh(self._requests, self._tokens.refresh_token)
 
-    def on_token(self, answer: LoginAnswer, now_ns: int) -> None:
+    def on_token(self, answer: LoginAnswer, now_ns: EpochNs) -> None:
         """End the current request, store its token, and remember the login path that worked.
 
-        Check `is_current` first. `now_ns` is the current epoch time.
+        Check `is_current` first.
         """
         request, self._request = self._request, None
         self._tokens.apply_login(answer, now_ns)

@@ -15,7 +15,7 @@ from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed, ServerError, Unknown
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.codec import Envelope, decode, decode_body
 from helios_desktop.core.sources.helios.rest import (
     BODY_TYPES,
@@ -226,12 +226,12 @@ class GatewayClient:
         known_type = None if isinstance(frame.body, Unknown) else frame.type
         return self.redactor.error(message, {*_FIELD_NAMES, known_type, frame.timestamp, frame.boot})
 
-    async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:
+    async def download_recording(self, token: str, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
         """Download a time range of the gateway's recording, within `DOWNLOAD_TIMEOUT_S`.
 
         Args:
             token: The bearer token.
-            since_ns: The start, in epoch nanoseconds.
+            since_ns: The start.
             until_ns: The end, at most `MAX_RECORDING_NS` later.
             path: The file to create or replace. A failure can leave it incomplete.
 
@@ -374,8 +374,8 @@ async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
     """Sign in to a gateway, to download parts of its recording within the `async with` block.
 
     Yields:
-        `download(since_ns, until_ns, path)`, which writes a range of epoch nanoseconds to a file. It returns False if
-        nothing was recorded in that range. If the token is refused and there is a username, it signs in again.
+        `download(since_ns, until_ns, path)`, which writes a time range to a file. It returns False if nothing was
+        recorded in that range. If the token is refused and there is a username, it signs in again.
 
     Raises:
         CallError: The login or a download failed.

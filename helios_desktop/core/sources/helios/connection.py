@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
 from helios_desktop.core.sources.helios.connection_io import (
@@ -129,10 +129,10 @@ class Connection:
         self._failed_polls = 0
         self._too_large: dict[RestCall, Failure] = {}
 
-    def step(self, event: Input, now_ns: int) -> tuple[Effect, ...]:
+    def step(self, event: Input, now_ns: EpochNs) -> tuple[Effect, ...]:
         """Handle one input without any I/O, and return the effects for the caller to carry out in order.
 
-        `now_ns` is the current epoch time, and must never decrease.
+        `now_ns` is the current time, and must never decrease.
         """
         if self._socket is not None:
             self._socket.on_activity(now_ns)
@@ -160,12 +160,12 @@ class Connection:
         effects, self._effects = tuple(self._effects), []
         return effects
 
-    def accept_frame(self, epoch: int, now_ns: int) -> bool:
+    def accept_frame(self, epoch: int, now_ns: EpochNs) -> bool:
         """Return whether to use a frame from the WebSocket numbered `epoch`. Call it for each received frame.
 
         An accepted frame restarts the receive timeout. Frames of an older or unwanted socket are not accepted.
 
-        `now_ns` is the current Unix time, by the same clock as in `step`.
+        `now_ns` is the current time, by the same clock as in `step`.
         """
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
@@ -191,8 +191,8 @@ class Connection:
         return self._tokens.token
 
     @property
-    def deadline_ns(self) -> int | None:
-        """The epoch time at which to call `step` with `Wake`; None if no timer is running. Read it after each step."""
+    def deadline_ns(self) -> EpochNs | None:
+        """The time at which to call `step` with `Wake`; None if no timer is running. Read it after each step."""
         deadlines: list[int] = []
         if self.phase is Phase.BACKOFF:
             deadlines.append(self._backoff.retry_ns)

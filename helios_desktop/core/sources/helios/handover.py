@@ -4,7 +4,7 @@ from collections import defaultdict
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.messages import CustomMetrics, Latency, Pong, Status, Uptime
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.timers import RECEIVE_TIMEOUT_S
 
@@ -44,12 +44,12 @@ class Handover:
         self._last = _Message(0, 0, Pong, 0)  # of the old socket
         self._until_ns = 0
 
-    def add_old(self, text: str, now_ns: int) -> bool:
+    def add_old(self, text: str, now_ns: EpochNs) -> bool:
         """Remember a message of the old socket, so that its duplicate from the new socket is dropped.
 
         Args:
             text: The message's JSON, which the caller still has to pass on.
-            now_ns: The current epoch time, by the same clock in all calls.
+            now_ns: The current time, by the same clock in all calls.
 
         Returns:
             True if it is time to `switch`: the old socket has caught up with the new socket, or has taken too long.
@@ -64,11 +64,8 @@ class Handover:
         is_answer = message.kind is Pong and (ahead_ns >= 0 or not message.sent_ns)
         return is_answer or ahead_ns >= NS or now_ns > self._until_ns
 
-    def add_new(self, text: str, now_ns: int) -> None:
-        """Buffer the JSON `text` of a message from the new socket until `switch`.
-
-        `now_ns` is the current epoch time.
-        """
+    def add_new(self, text: str, now_ns: EpochNs) -> None:
+        """Buffer the JSON `text` of a message from the new socket until `switch`."""
         message = self._read(text)
         if not self._waiting:
             # A gateway greets a socket with its state, which can be older than all that the old socket brought since.
@@ -76,19 +73,16 @@ class Handover:
         self._waiting.append((message, text))
         self.waiting_bytes += len(text) + _OVERHEAD_BYTES
 
-    def switch(self, now_ns: int) -> list[str]:
-        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages.
-
-        `now_ns` is the current epoch time.
-        """
+    def switch(self, now_ns: EpochNs) -> list[str]:
+        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages."""
         waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
-    def is_new(self, text: str, now_ns: int) -> bool:
+    def is_new(self, text: str, now_ns: EpochNs) -> bool:
         """Return whether to pass on a message that the new socket delivers after `switch`.
 
         Call it once per message, with its JSON `text`. Duplicates and outdated messages return False, but only for
-        `RECEIVE_TIMEOUT_S` after the switch. `now_ns` is the current epoch time.
+        `RECEIVE_TIMEOUT_S` after the switch.
         """
         return now_ns > self._until_ns or self._take(self._read(text))
 

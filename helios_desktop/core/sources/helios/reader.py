@@ -50,7 +50,7 @@ from helios_desktop.core.model.report import (
     role_of,
     safe_name,
 )
-from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, EpochNs, parse_duration, parse_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
@@ -103,7 +103,7 @@ class Memory(Struct, frozen=True, gc=False):
         recent_pushes: The `_fingerprint` of the last pushed changes, to recognise one that arrives twice.
         names_leader: The node has named another one as its leader.
         is_unled: If the last status names no leader, the node has none.
-        pings_ns: When the last unanswered JSON pings were sent, in epoch nanoseconds, oldest first.
+        pings_ns: When the last unanswered JSON pings were sent, oldest first.
         rtt_ns: The round-trip time of the last answered ping; 0 before the first.
         clock_offset_ns: The gateway's clock minus ours, from the best ping that is not refuted; None if unknown.
         offset_error_ns: How much larger the true offset can be.
@@ -124,7 +124,7 @@ class Memory(Struct, frozen=True, gc=False):
     recent_pushes: tuple[str, ...] = ()
     names_leader: bool = False
     is_unled: bool = False
-    pings_ns: tuple[int, ...] = ()
+    pings_ns: tuple[EpochNs, ...] = ()
     rtt_ns: int = 0
     clock_offset_ns: int | None = None
     offset_error_ns: int = 0

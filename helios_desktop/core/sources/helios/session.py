@@ -22,7 +22,7 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
 from helios_desktop.core.sources.helios.codec import split_frame
@@ -88,7 +88,7 @@ class LiveSocket:
     Attributes:
         epoch: The number of the connection, which a renewal does not change.
         ws: The socket in use.
-        opened_ns: When the socket opened, in epoch nanoseconds.
+        opened_ns: When the socket opened.
         is_relay: The gateway passes on its observations.
         has_message: Whether a message was received.
         last_text: The last accepted message.
@@ -102,7 +102,7 @@ class LiveSocket:
 
     epoch: int
     ws: aiohttp.ClientWebSocketResponse
-    opened_ns: int
+    opened_ns: EpochNs
     is_relay: bool = False
     has_message: bool = False
     last_text: str = ""
@@ -267,11 +267,11 @@ class HeliosSession:
             self._polled = poll
             self._add_input(poll)
 
-    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
+    async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
         """Download a time range of the gateway's recording with the session's token.
 
         Args:
-            since_ns: The start, in epoch nanoseconds.
+            since_ns: The start.
             until_ns: The end, at most `MAX_RECORDING_NS` later.
             path: The file to create or replace.
 

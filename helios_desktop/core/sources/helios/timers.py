@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS
@@ -85,39 +85,36 @@ class SocketLiveness:
     _partial_bytes: int = 0
     _last_activity_ns: int = 0
 
-    def on_open(self, now_ns: int) -> None:
-        """Record that the socket opened at `now_ns` (epoch time), and start the receive timeout."""
+    def on_open(self, now_ns: EpochNs) -> None:
+        """Record that the socket opened at `now_ns`, and start the receive timeout."""
         self.opened_ns = self._last_frame_ns = self._last_data_ns = self._last_activity_ns = now_ns
 
-    def on_activity(self, now_ns: int) -> None:
+    def on_activity(self, now_ns: EpochNs) -> None:
         """Detect that this machine has slept: set `resumed_ns` if the last call was at least `SUSPENDED_S` ago.
 
-        Call it for each input of the connection. `now_ns` is the current epoch time.
+        Call it for each input of the connection.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
         self._last_activity_ns = now_ns
 
-    def on_bytes(self, size: int, now_ns: int) -> None:
-        """Record that `size` bytes arrived at `now_ns` (epoch time). Part of a message restarts the timeout too."""
+    def on_bytes(self, size: int, now_ns: EpochNs) -> None:
+        """Record that `size` bytes arrived at `now_ns`. Part of a message restarts the timeout too."""
         if self._partial_bytes > _CONTROL_BYTES:
             self._last_data_ns = now_ns
             self.is_slow = now_ns - max(self._last_frame_ns, self.resumed_ns or 0) > SLOW_S * NS
         self._partial_bytes += size
 
-    def on_frame(self, now_ns: int) -> None:
-        """Record that a frame arrived at `now_ns` (epoch time), and restart the receive timeout."""
+    def on_frame(self, now_ns: EpochNs) -> None:
+        """Record that a frame arrived at `now_ns`, and restart the receive timeout."""
         self.on_activity(now_ns)
         self._last_frame_ns = self._last_data_ns = now_ns
         self._partial_bytes, self.is_slow = 0, False
         if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
             self.resumed_ns = None
 
-    def timeout_cause(self, now_ns: int) -> Cause | None:
-        """Return why the open socket counts as dead; None if it has been silent for less than `RECEIVE_TIMEOUT_S`.
-
-        `now_ns` is the current epoch time.
-        """
+    def timeout_cause(self, now_ns: EpochNs) -> Cause | None:
+        """Return why the open socket counts as dead; None if it has been silent for less than `RECEIVE_TIMEOUT_S`."""
         if now_ns - self._last_data_ns < _RECEIVE_TIMEOUT_NS:
             return None
         if self.resumed_ns is not None:
@@ -130,8 +127,8 @@ class SocketLiveness:
         return self.opened_ns is not None and not self.is_unwanted
 
     @property
-    def close_ns(self) -> int | None:
-        """When to close an unwanted socket, in epoch nanoseconds; None if it is wanted, not yet open, or closing.
+    def close_ns(self) -> EpochNs | None:
+        """When to close an unwanted socket; None if it is wanted, not yet open, or closing.
 
         A socket that has received a message can be closed at once, otherwise `MIN_SOCKET_AGE_S` after it opened.
         """
@@ -140,8 +137,8 @@ class SocketLiveness:
         return self.opened_ns + (0 if self.has_message else _MIN_SOCKET_AGE_NS)
 
     @property
-    def deadline_ns(self) -> int | None:
-        """The epoch time of the next ping, timeout or close; None while the socket is opening or closing."""
+    def deadline_ns(self) -> EpochNs | None:
+        """The time of the next ping, timeout or close; None while the socket is opening or closing."""
         if self.is_unwanted or self.opened_ns is None:
             return self.close_ns
         return min(self.ping_ns, self._last_data_ns + _RECEIVE_TIMEOUT_NS)
@@ -149,10 +146,10 @@ class SocketLiveness:
 
 @dataclass(frozen=True, slots=True)
 class ScheduledCall:
-    """A REST request, and the earliest epoch time at which it can start. An `at_ns` of 0 means immediately."""
+    """A REST request, and the earliest time at which it can start. An `at_ns` of 0 means immediately."""
 
     call: RestCall
-    at_ns: int
+    at_ns: EpochNs
 
 
 class PollScheduler:
@@ -212,13 +209,13 @@ class PollScheduler:
         """
         return None if self._current is not None else ScheduledCall(call, self._free_ns)
 
-    def start(self, call: RestCall, token: str, now_ns: int) -> StartRead:
+    def start(self, call: RestCall, token: str, now_ns: EpochNs) -> StartRead:
         """Mark a request as in progress, and return the effect that sends it.
 
         Args:
             call: The resource that is due. `METRICS` rotates between the whole list and each of `histograms`.
             token: The bearer token; "" for none.
-            now_ns: The current epoch time, from which the next requests are scheduled.
+            now_ns: The current time, from which the next requests are scheduled.
         """
         self._reads += 1
         names = (None, *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else (None,)
@@ -228,13 +225,13 @@ class PollScheduler:
         self._free_ns = now_ns + int(MIN_INTERVAL_S * NS)
         return self._current
 
-    def end(self, number: int, status: int | None, now_ns: int, retry_after_s: float = 0.0) -> StartRead | None:
+    def end(self, number: int, status: int | None, now_ns: EpochNs, retry_after_s: float = 0.0) -> StartRead | None:
         """End the request with this number, and return it; None if it is not the current one.
 
         Args:
             number: The request's `StartRead.number`.
             status: The HTTP status of the response, None if there was no response.
-            now_ns: The current epoch time.
+            now_ns: The current time.
             retry_after_s: No request starts within this many seconds.
         """
         read = self._current

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from itertools import chain, islice, pairwise
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
 
-SpanNs = tuple[int, int]
+SpanNs = tuple[EpochNs, EpochNs]
 
 _DISORDER_NS: Final = 3 * NS
 """If the time in a file goes back by more, another log begins there."""

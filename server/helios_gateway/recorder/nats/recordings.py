@@ -20,7 +20,7 @@ from nats.js.errors import BadObjectMetaError, NotFoundError
 
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.saving import Creator, concatenate, save
 from helios_desktop.core.system.tasks import error_name
 from helios_desktop.core.system.threads import in_thread
@@ -145,13 +145,13 @@ class SharedRecordings:
             _log.warning("NATS: %s/%s was not stored: %s", cluster, _name_of(hour), error_name(error))
         return False
 
-    async def find(self, cluster: str, journal: Path, since_ns: int, until_ns: int, target: Path) -> bool:
+    async def find(self, cluster: str, journal: Path, since_ns: EpochNs, until_ns: EpochNs, target: Path) -> bool:
         """Join a time range from the journal and from NATS into a new file. Without NATS, only the journal is used.
 
         Args:
             cluster: The cluster's name in NATS, from `shared_name`.
             journal: This recorder's journal of the cluster, which need not exist.
-            since_ns: The start of the range, in nanoseconds since the epoch.
+            since_ns: The start of the range.
             until_ns: The end of the range, exclusive.
             target: The file to create.
 
@@ -222,11 +222,10 @@ class SharedRecordings:
         return data if info.digest == f"SHA-256={urlsafe_b64encode(hashlib.sha256(data).digest()).decode()}" else None
 
 
-async def is_complete(journal: Path, since_ns: int, until_ns: int) -> bool:
+async def is_complete(journal: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
     """Return whether the journal file covers [since_ns, until_ns) without a gap of more than 3 s.
 
-    The times are in nanoseconds since the epoch. The file is read in a thread; if it is unreadable, the result is
-    False.
+    The file is read in a thread; if it is unreadable, the result is False.
     """
     with suppress(RecordingError):
         return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)

@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
 from helios_desktop.core.system.tasks import Tasks
 from helios_gateway.recorder.checks import why_not_observing
@@ -205,14 +206,14 @@ class SharedCluster(ObservedCluster):
         state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
 
-    async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
+    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
         """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
 
         This can wait, with a timeout, for other recorders to upload their latest data. Failures of NATS are not raised.
 
         Args:
             target: The file to create.
-            since_ns: The start of the range, in nanoseconds since the epoch.
+            since_ns: The start of the range.
             until_ns: The end of the range, exclusive.
 
         Returns:

@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.checkpoint import MAX_TIME_NS, restore, store
 from helios_desktop.core.cluster.incidents.rows import IncidentRow
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_gateway.overview import MAX_INCIDENTS, Overview
 from helios_gateway.recorder.checks import slowdown_of
 from helios_gateway.recorder.nats.storage import SharingError, pack, unpack
@@ -33,12 +34,12 @@ class _SharedOverview(Struct, frozen=True):
 _decoder: Final = msgspec.json.Decoder(_SharedOverview)
 
 
-def pack_overview(state: ClusterState, now_ns: int, overview: Overview, failed: Iterable[Check]) -> bytes:
+def pack_overview(state: ClusterState, now_ns: EpochNs, overview: Overview, failed: Iterable[Check]) -> bytes:
     """Return the compressed data from which another recorder builds its page with `describe_shared`.
 
     Args:
         state: The cluster's current state.
-        now_ns: The monitor's current time, in nanoseconds since the epoch.
+        now_ns: The monitor's current time.
         overview: Provides the latest incidents.
         failed: The checks that fail for the cluster in this recorder.
     """

@@ -5,18 +5,17 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
 """Our choice: with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""
 _MAX_SPANS: Final = 40  # two changes per second
 
 
-def dropouts_ns(facts: Facts, node: str) -> list[int]:
+def dropouts_ns(facts: Facts, node: str) -> list[EpochNs]:
     """Return the times at which a follower became a candidate, only to follow the leader again; oldest first.
 
-    Times count from the Unix epoch. Only the last `DROPOUTS_NS` under the current leader count. The result is empty if
-    no leader is known.
+    Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """

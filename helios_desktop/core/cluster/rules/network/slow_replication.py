@@ -16,9 +16,10 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_roun
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import EpochNs
 
 
-def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: int | None = None) -> Finding:
+def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: EpochNs | None = None) -> Finding:
     """Return a finding about the link between two members, which blames neither.
 
     Args:
@@ -26,7 +27,7 @@ def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: 
         peer: The member at the other end.
         ms: The typical round trip time.
         evidence: The report with the measurement.
-        since_ns: When the link became slow, since the Unix epoch; None if unknown.
+        since_ns: When the link became slow; None if unknown.
     """
     took = latency_text(two_digits(ms))
     text = f"Round trips between {node} and {peer} take about {took}."
