@@ -59,7 +59,7 @@ class VisibleData(NamedTuple):
         pointed_ns: The time under the pointer, if any.
         node: Hide the lines of all other members; None to show all.
         blind_ns: Since when no server has reported anything; None if a server reports.
-        affected: The members of the focused incident. Their lines take precedence for the extreme value.
+        affected: The members of a report's incident. Their lines take precedence for the extreme value.
         placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
         unusual: The faults and rises that *usually* leaves out, as for `usual_value`.
     """
@@ -201,7 +201,7 @@ class GraphRow:
 
         Args:
             pointed_ns: The time under the pointer. None uses the latest values, except that `reading` is the result of
-                `extreme` if an incident or a time range is selected.
+                `extreme` if `data.focus_s` is set.
         """
         lines = self.lines if self.isolated else self.all_lines
         if pointed_ns is None:
@@ -304,7 +304,7 @@ class GraphRow:
         Gaps during which the graph's subscription was turned off are skipped.
 
         Args:
-            bands: (start, end) of the periods that are already hatched (see `Band`), in the same unit. Gaps within
+            bands: (start, end) of the periods that already have a `Band`, in the same unit. Gaps within
                 these periods are skipped too.
         """
         scale, end_s = self.data.scale, self.data.end_s

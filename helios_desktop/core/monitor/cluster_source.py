@@ -14,8 +14,8 @@ from helios_desktop.core.model.timestamps import EpochNs
 class ClusterSource(Protocol):
     """The data of one cluster, read-only.
 
-    `state` is replaced, so that it can be compared by identity. `log` and `series` grow, and are replaced after a jump
-    to another time.
+    `state` is replaced, so that it can be compared by identity. `log` and `series` grow, and are replaced if a monitor
+    begins a new run.
     """
 
     @property
@@ -46,7 +46,7 @@ class ClusterSource(Protocol):
         """Return the status of the recording; None if there is none."""
 
     def now_ns(self) -> EpochNs:
-        """Return the time that is shown: the current time, or the position of a replay."""
+        """Return the current time, or the time at the end of a recording."""
 
 
 def environment_of(cluster: ClusterSource) -> str:

@@ -1,1 +1,1 @@
-"""What can be done with a recording: open, replay, cut, fetch, and import logs. The file itself is in `journal/`."""
+"""What can be done with a recording: open, look back, cut, fetch, and import logs. `journal/` has the file."""

@@ -75,7 +75,7 @@ class Opener:
     async def open(
         self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
     ) -> tuple[Replay, str]:
-        """Open a recording for replay, positioned shortly after its first leader is known.
+        """Open a recording as a `Replay`, which stands at its end.
 
         Args:
             path: The recording or journal.

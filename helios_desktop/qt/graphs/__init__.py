@@ -1,1 +1,1 @@
-"""The panel of graphs: latency, commits and the lanes of the members."""
+"""The panel of graphs: latency, commits and the lanes of leader, faults and members."""

@@ -1,1 +1,1 @@
-"""The side panel with the details of a node, an event or an incident."""
+"""The pages of the side panel with the details of a node, an event or an incident."""

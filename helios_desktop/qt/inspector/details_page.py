@@ -421,7 +421,7 @@ def cited(emphasis: str, text: str = "", source: str = "", link: str = "", quote
 
 
 def numbered(items: Sequence[DetailLine]) -> str:
-    """Return an HTML list whose lines have numbers in circles, like the marks above the graphs; "" without items."""
+    """Return an HTML list whose lines have numbers in circles; "" without items."""
     rows = "".join(
         f'<tr><td width="25">{_icon(str(number))}</td><td width="68" class="faint">{html.escape(item.label)}</td>'
         f"<td>{_emphasized(item.emphasis, item.text)}</td></tr>"

@@ -1,1 +1,1 @@
-"""Looking back: the history bar, replay, notes, and saving a recording."""
+"""Bookmarks and notes, and opening and saving recordings and reports."""

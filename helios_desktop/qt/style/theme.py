@@ -75,7 +75,7 @@ class Theme:
         text_secondary: Sentences and labels.
         text_tertiary: Figures of axes, durations, and the second line of a graph.
         accent: The leader and the focus.
-        accent_fill: The top bar in a replay.
+        accent_fill: The top bar in the past, the flag of the selected time, and checked chips.
         on_accent: Text on `accent_fill`.
         healthy: The dot before the headline.
         warning: Symbols and lines of a warning.

@@ -1,1 +1,1 @@
-"""The main window: its layout, header, node cards, subscription toggles and start page."""
+"""The main window: its layout, header, side panel, subscription toggles and start page."""

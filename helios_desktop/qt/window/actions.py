@@ -53,7 +53,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
 
     Args:
         window: The window to close or to show in full screen.
-        view: The view to pause, resume or close.
+        view: The view whose navigator selects a time, or goes live.
         panels: The page whose side panel, timeline and layout the actions control.
     """
     navigator = view.navigator

@@ -132,7 +132,7 @@ class Banner(QFrame):
             self.refresh()
 
     def reset_problems(self) -> None:
-        """Forget earlier connection problems, for example after a jump in a replay."""
+        """Forget earlier connection problems, for example after the history was replaced."""
         self._problems = ProblemTracker()
 
     def confirm(self, message: str, path: Path | None = None) -> None:

@@ -146,7 +146,7 @@ class DemoPanel(QWidget):
 
     @property
     def _present(self) -> ClusterState:
-        """The state that faults act on, also while the view is paused."""
+        """The state that faults act on, also while a past time is selected."""
         return self._view.latest
 
     def _stopped_node(self) -> str | None:

@@ -84,7 +84,7 @@ class SubscriptionsPopover(QFrame):
         self._build()
 
     def refresh(self) -> None:
-        """Show the subscriptions as they are now, also while the view is paused."""
+        """Show the subscriptions as they are now, also while a past time is selected."""
         monitor = self._button.monitor
         if monitor is None:
             self.hide()

@@ -160,7 +160,7 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The current time; in a replay, the shown time.
+        now_ns: The shown time.
     """
     last_report_ns = (
         observer.connection.opened_ns
@@ -193,7 +193,7 @@ def connection_rank(observer: ObserverState, now_ns: EpochNs) -> int:
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The time at which staleness is judged; in a replay, the shown time.
+        now_ns: The time at which staleness is judged.
     """
     match observer.connection.phase:
         case Phase.REJECTED:

@@ -157,6 +157,6 @@ def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) ->
     rows = {key: incident_row(*known) for key, known in last.items()}
     for row in later:
         end_ns = ends_ns.get(row.incident.key)
-        if end_ns is None or (row.is_open and row.last_ns < end_ns):  # a replay can be before the recorded end
+        if end_ns is None or (row.is_open and row.last_ns < end_ns):  # the state can be from before the recorded end
             rows[row.incident.key] = row
     return list(rows.values())
