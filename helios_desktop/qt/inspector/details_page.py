@@ -517,7 +517,7 @@ def short_time(at_ns: EpochNs | None, now_ns: EpochNs, times: TimeStyle) -> str:
 
     Args:
         at_ns: The time; None returns "".
-        now_ns: The current time, in the same unit. The date is included if `at_ns` is on another day.
+        now_ns: The current time. The date is included if `at_ns` is on another day.
         times: The time format. `TimeStyle.RELATIVE` selects the age.
     """
     if at_ns is None:

@@ -32,10 +32,10 @@ class PeerContact(Struct, frozen=True, gc=False):
     """
 
     is_lost: bool | None
-    silent_ns: EpochNs
+    silent_ns: int
     contact_ns: EpochNs | None
     observation: Observation
-    hung_ns: EpochNs
+    hung_ns: int
 
 
 class Evidence:

@@ -45,10 +45,10 @@ class Tokens:
     def __init__(self, given: str, *, has_login: bool, opaque_life_s: float) -> None:
         self.token = given
         self.refresh_token = ""
-        self.expires_ns: int | None = None
-        self.renew_ns: int | None = None
-        self._expires_soon_ns: int | None = None
-        self._received_ns: int | None = None
+        self.expires_ns: EpochNs | None = None
+        self.renew_ns: EpochNs | None = None
+        self._expires_soon_ns: EpochNs | None = None
+        self._received_ns: EpochNs | None = None
         self._has_given_up = False
         self._has_login = has_login
         self._opaque_life_s = opaque_life_s
