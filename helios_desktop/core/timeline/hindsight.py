@@ -241,15 +241,18 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     """
     within = within or EventFilter()
     periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
-    unseen_ns = covered_ns(
-        (max(row.at_ns, within.since_ns or 0), min(row.until_ns, within.until_ns or row.until_ns))
-        for row in periods
-        if row.type in _UNSEEN
+    unseen_ns, lost_ns = (
+        covered_ns(
+            (max(row.at_ns, within.since_ns or 0), min(row.until_ns, within.until_ns or row.until_ns))
+            for row in periods
+            if row.type in types
+        )
+        for types in (_UNSEEN, _DISCONNECTED)
     )
     lost, rises = (sum(row.type in types for row in periods) for types in (_DISCONNECTED, {_RISE}))
     found = (
         (unseen_ns >= NS, f"No data for {age_text(unseen_ns)}"),
-        (lost, f"A connection was down {_times(lost)}"),
+        (lost, f"A connection was down {_times(lost)}" + (f", for {age_text(lost_ns)}" if lost_ns >= NS else "")),
         (rises, f"Latency rose sharply {_times(rises)}"),
     )
     return [text for is_true, text in found if is_true]

@@ -338,7 +338,7 @@ class TimelinePanel(QWidget):
             counts[RowKind.PERIODIC] = self._periodic
         self.header.chips.show_counts(counts | {RowKind.ELECTIONS: page.elections} if self._has_page else counts)
         self.header.show_counts(counts, query.listed_kinds, self._problem)
-        unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} new" if page.unseen else ""
+        unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} newer" if page.unseen else ""
         self.header.newer.show_parts("Newest" if page.has_newer else unseen)
         self.header.newer.setVisible(bool(page.has_newer or unseen))
         self.rows.offer_older(has_older=page.has_older)

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
+from helios_desktop.core.timeline.hindsight import is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
@@ -18,7 +19,7 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.model import Line, TimelineModel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
-from helios_desktop.qt.wording.event_text import fault_symbol, lasting_colour
+from helios_desktop.qt.wording.event_text import lasting_colour
 
 _SYMBOLS: Final = {
     "snapshot": "database",
@@ -129,8 +130,8 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
 
 
 def _symbol(row: Row) -> str:
-    if row.fault is not None and row.incident is not None:
-        return fault_symbol(row.fault, row.incident)
+    if row.fault is not None and (row.severity is Severity.CRITICAL or is_loss(row)):
+        return "cross"
     if row.is_election:
         return "star"
     return _SYMBOLS.get(row.type, "dot" if row.severity < Severity.WARNING else "warning")

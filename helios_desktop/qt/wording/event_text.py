@@ -5,7 +5,7 @@ from PySide6.QtGui import QColor
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, interval_text, time_text
-from helios_desktop.core.model.incident import Fault, Incident
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.registry import read_frame
@@ -29,20 +29,8 @@ def incident_symbol(incident: Incident) -> str:
     return "cross" if incident.severity is Severity.CRITICAL or has_lost_votes else "warning"
 
 
-def fault_symbol(fault: Fault, incident: Incident) -> str:
-    """Return the name in `icons.SHAPES` for a fault of `incident`: normally the result of `incident_symbol`.
-
-    A fault below the severity of a warning gets "dot". A warning gets "warning" if only other members were lost.
-    """
-    if fault.severity < Severity.WARNING:
-        return "dot"
-    lost = {span.node for span in incident.spans if span.is_lost}
-    is_milder = lost and fault.node not in lost and fault.severity is Severity.WARNING
-    return "warning" if is_milder else incident_symbol(incident)
-
-
 def lasting_colour(symbol: str, theme: Theme) -> QColor:
-    """Return the colour of an ongoing incident. `symbol` is the result of `incident_symbol` or `fault_symbol`."""
+    """Return the colour of an ongoing incident. `symbol` is the result of `incident_symbol`."""
     return {"cross": theme.critical, "warning": theme.warning}.get(symbol, theme.text_secondary)
 
 

@@ -129,5 +129,5 @@ def test_doubts_count_only_the_time_range() -> None:
     def between(since_s: int, until_s: int) -> str:
         return plain_numbers("; ".join(doubts(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
 
-    assert between(0, 60) == "No data for 30 s; A connection was down once; Latency rose sharply 2 times"
+    assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
     assert (between(25, 26), between(40, 50)) == ("No data for 1 s", "")

@@ -114,7 +114,7 @@ async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(dri
         assert await driver.is_centred(top)
     assert driver.header.newer.isHidden()
     await driver.errors([last + 1])
-    assert (await driver.listed(), driver.header.newer.text()) == (down(last, 0), "1 new")
+    assert (await driver.listed(), driver.header.newer.text()) == (down(last, 0), "1 newer")
     rows.scrollToTop()
     await until(driver.header.newer.isHidden)
     before = await driver.listed()
@@ -132,7 +132,7 @@ async def test_button_loads_older_rows_if_the_list_is_too_short_to_scroll(driver
 async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDriver) -> None:
     await driver.errors(range(STEP))
     driver.view.navigator.pause()
-    for numbers, text in (([STEP], "1 new"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ new")):
+    for numbers, text in (([STEP], "1 newer"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ newer")):
         await driver.errors(numbers)
         assert (await driver.listed(), driver.header.newer.text()) == (down(STEP - 1, 0), text)
     user.click(driver.header.newer)

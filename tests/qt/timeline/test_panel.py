@@ -217,7 +217,7 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     driver.rows.verticalScrollBar().setValue(20)
     before = driver.texts
     await driver.errors(faults(range(50, 87)))
-    assert (driver.texts, driver.header.newer.text(), driver.window.view.is_present) == (before, "37 new", True)
+    assert (driver.texts, driver.header.newer.text(), driver.window.view.is_present) == (before, "37 newer", True)
     user.click(driver.header.newer)
     await driver.settle()
     assert "fault 86." in driver.rows.indexAt(QPoint()).data()

@@ -1,6 +1,6 @@
 """The layout never depends on the state, trouble has a colour, and a plain server's latency is clear."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 import pytest
 from PySide6.QtCore import QPoint
@@ -81,14 +81,15 @@ async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size
     assert before[0][1] >= least_px
     assert len({card.y() for card in panels.nodes.cards.values()}) == 1
     assert min(panels.splitter.handle(1).size().width(), panels.splitter.handle(1).size().height()) <= 5
-    for step in (
+    steps: tuple[Callable[[], None], ...] = (
         lambda: cluster.run(30, silent={"node2"}),
         lambda: user.click(panels.header.why),
         lambda: user.click(panels.header.pause),
         lambda: user.click(panels.nodes.cards["node3"]),
         lambda: user.click(panels.charts, panels.charts.drawn[0].area.center().toPoint()),
         lambda: user.press(window, "Esc"),
-    ):
+    )
+    for step in steps:
         step()
         await settle(window)
         assert heights(window) == before
