@@ -10,7 +10,8 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import age_text, clock_style, date_time_text, length_text, row_time_text
+from helios_desktop.core.graphs.time_axis import count_days, point_text
+from helios_desktop.core.model.formatting import age_text, clock_style, date_time_text, length_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
@@ -243,13 +244,11 @@ class Header(QFrame):
 
     def _show_time(self, *, is_wide: bool) -> None:
         view, at_ns, step = self._view, self._view.navigator.selected_ns, self._step[0]
-        at = (
-            ""
-            if at_ns is None
-            else row_time_text(at_ns, view.present_ns if is_wide else at_ns, clock_style(view.times))
-        )
+        zone = clock_style(view.times)
+        has_day = is_wide and at_ns is not None and count_days(zone, at_ns, view.present_ns) > 1
+        at = "" if at_ns is None else point_text(at_ns, zone, with_day=has_day)
         show_text(self.time, f"as it was at {at}" if at and is_wide else at)
-        show_tip(self.time, date_time_text(at_ns, clock_style(view.times), digits=3, with_zone=True) if at_ns else "")
+        show_tip(self.time, date_time_text(at_ns, zone, digits=3, with_zone=True) if at_ns else "")
         self.time.setVisible(bool(at))
         self.pause.show_parts(step, "pause" if step == "Pause" else "")
         self.pause.setToolTip(

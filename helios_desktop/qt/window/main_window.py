@@ -393,6 +393,7 @@ class MainWindow(QMainWindow):
         self.all_clusters.cluster.clicked.connect(self._open_menu)
         self.all_clusters.event_chosen.connect(self._go_to_event)
         self.all_clusters.chosen.connect(navigator.show)
+        self.all_clusters.chosen.connect(navigator.go_live)  # its card showed the present
         self.start_page.back.clicked.connect(navigator.go_back)
         self.panels.timeline.header.unseen_button.clicked.connect(self._mark_incidents_seen)
         self.panels.timeline.header.chips.changed.connect(self._chips_changed)

@@ -166,3 +166,16 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
     for at_ns, words in ((first.since_ns + 10 * NS, "node2 did not respond"), (first.since_ns - 10 * NS, "")):
         user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
         assert words in charts.toolTip() if words else not charts.toolTip()
+
+
+async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: MainWindow) -> None:
+    cluster, charts = PlainCluster(), window.panels.charts
+    cluster.run(30)
+    cluster.run(25, silent={"node1"})
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    at_ns = charts.drawn[0].style.faults[0].since_ns + 3 * NS
+    user.click(
+        charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), round(charts.drawn[0].area.center().y()))
+    )
+    assert window.view.navigator.selected_ns == pytest.approx(at_ns, abs=NS // 5)
