@@ -268,8 +268,8 @@ class Timeline:
 
     def periods(self) -> list[Row]:
         """Return all faults, outages, gaps, lost connections and rises in latency, in no particular order."""
-        listed = (row for row in self._others if row.kind not in {RowKind.STEPS, RowKind.NOTES})
-        return [row for row in listed if row.duration_ns is not None]
+        left_out = {RowKind.STEPS, RowKind.NOTES}
+        return [row for row in self._others if row.duration_ns is not None and row.kind not in left_out]
 
     def notes(self) -> list[Note]:
         """Return all bookmarks and notes, oldest first."""
@@ -308,8 +308,10 @@ class Timeline:
             yield from self._periodic.rows(chosen, is_backwards=is_backwards)
 
     def _other_rows(self, kinds: Collection[RowKind], chosen: EventFilter) -> list[Row]:
-        rows = [row for row in self._others if row.kind in kinds and row.overlaps(chosen)]
-        if (timeless := without_range(chosen)) == EventFilter():
+        rows = [row for row in self._others if row.kind in kinds]
+        if (timeless := without_range(chosen)) != chosen:
+            rows = [row for row in rows if row.overlaps(chosen)]
+        if timeless == EventFilter():
             return rows
         if timeless != self._filter:
             self._filter, self._matches = timeless, {}

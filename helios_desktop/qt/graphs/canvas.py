@@ -113,6 +113,7 @@ class GraphCanvas(QWidget):
         self.lanes = Lanes()
         self.flags: Sequence[TimeFlag] = ()
         self.scale = TimeScale(0, NS, 1)
+        self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
         self._unusual: Sequence[SpanS] = ()
         self._follower: str | None = None
@@ -278,7 +279,9 @@ class GraphCanvas(QWidget):
 
     def show_rows(self, notes: Sequence[Note], periods: Sequence[Row]) -> None:
         """Mark the notes and the faults of the timeline. `periods` is the result of `Timeline.periods`."""
-        before = self.notes, self._unusual
+        if (notes, periods) == (self.notes, self._periods):
+            return
+        before, self._periods = (self.notes, self._unusual), periods
         self.notes, self._faults, self._unusual = notes, fault_bars(periods), unusual_spans(periods)
         if (notes, self._unusual) != before:
             self.redraw()

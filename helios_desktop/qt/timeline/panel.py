@@ -375,10 +375,6 @@ class TimelinePanel(QWidget):
                 self.rows.selectionModel().clear()
             self._load(Pager.newest, self.rows.scrollToTop)
 
-    def _refresh_hidden(self) -> None:
-        if not self.isVisible():  # the pacer refreshes what is visible
-            self.refresh()
-
     def _show_new_incidents(self) -> None:
         self._view.open_node(None)
         self.header.clear()
@@ -435,7 +431,7 @@ class TimelinePanel(QWidget):
         rows.copy_requested.connect(self._copier.text)
         rows.opened.connect(self._open_row)
         view.navigator.present_requested.connect(self.follow_present)
-        view.navigator.time_selected.connect(self._refresh_hidden)
+        view.navigator.time_selected.connect(self.refresh)
         view.navigator.incident_opened.connect(self._select_incident)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self._show_query)

@@ -10,8 +10,14 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.time_axis import count_days, point_text
-from helios_desktop.core.model.formatting import age_text, clock_style, date_time_text, length_text
+from helios_desktop.core.model.formatting import (
+    age_text,
+    clock_style,
+    count_days,
+    date_time_text,
+    length_text,
+    point_text,
+)
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural

@@ -252,11 +252,11 @@ class MainWindow(QMainWindow):
         if page is self.start_page:
             self.start_page.take_focus()
         self._count_alerts()
-        self._follow_time()
-
-    def _follow_time(self) -> None:
-        self.commands.set_context(action_context(self.view))
+        self._enable_actions()
         self.pacer.refresh()
+
+    def _enable_actions(self) -> None:
+        self.commands.set_context(action_context(self.view))
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
@@ -372,8 +372,8 @@ class MainWindow(QMainWindow):
         navigator, header = self.view.navigator, self.panels.header
         self.view.source_changed.connect(self._follow_source)
         navigator.changed.connect(self._follow_navigator)
-        self.view.time_changed.connect(self._follow_time)
-        self.view.incident_changed.connect(lambda: self.commands.set_context(action_context(self.view)))
+        self.view.time_changed.connect(self._enable_actions)
+        self.view.incident_changed.connect(self._enable_actions)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
         self.commands.explain(header.search, "palette.open")

@@ -349,6 +349,8 @@ class Panels(QWidget):
     def _connect_signals(self) -> None:
         view = self._view
         view.node_changed.connect(self._show_node)
+        for part in (self.header, self.banner, self.nodes):
+            view.time_changed.connect(part.refresh)
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)
         self.splitter.splitterMoved.connect(self._keep_split)

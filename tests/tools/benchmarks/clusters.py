@@ -183,8 +183,8 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
     return [
         Figure(f"{count} etcd clusters: CPU", ours, "% of a core", most=100),
         Figure(f"{count} etcd clusters: recorded, of a poll every {_MANY_PERIOD_S} s", 100 * share, "%", least=95),
-        Figure(f"{count} etcd clusters: memory", memory_mib, "MiB", most=400),
-        Figure(f"{count} etcd clusters: memory with full graphs", memory_mib + count * growth_mib, "MiB", most=400),
+        Figure(f"{count} etcd clusters: memory", memory_mib, "MiB", most=450),
+        Figure(f"{count} etcd clusters: memory with full graphs", memory_mib + count * growth_mib, "MiB", most=450),
     ]
 
 

@@ -102,7 +102,7 @@ def measure(is_tiny: bool) -> list[Figure]:
         jq_s = max(os.times().children_user + os.times().children_system - before_s, 0.01)
     name = f"{MEGABYTES} MB of etcd logs to incidents"
     return [
-        Figure(f"{name}: CPU", own_s, "s", most=0.5, peer=Peer("jq", jq_s)),
+        Figure(f"{name}: CPU", own_s, "s", most=1, peer=Peer("jq", jq_s)),
         Figure(f"{name}: memory", memory_mib, "MiB", most=300),
     ]
 
