@@ -26,7 +26,7 @@ from helios_desktop.core.cluster.incidents.grouping import refresh_outages, upda
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
-from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.catalog import RULES, rules_for
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import (
@@ -323,7 +323,7 @@ def _apply_rules(facts: Facts) -> list[Finding]:
     findings: list[Finding] = []
     explained: set[str] = set()
     evidence = facts.evidence
-    for rule in RULES.values():
+    for rule in rules_for(facts.state.source):
         if evidence.capabilities.has_hindsight and rule.name not in evidence.conditions:
             continue
         for found in rule.find(facts, explained):

@@ -230,7 +230,6 @@ def _restyle(widget: QWidget, name: str, value: str) -> None:
         widget.setProperty(name, value)
         # Qt does not apply the style sheet again when a property changes.
         for part in (widget, *filter(widget.isAncestorOf, widget.findChildren(QWidget))):  # not its popups
-            part.style().unpolish(part)
             part.style().polish(part)
         QWidget.update(widget)
 

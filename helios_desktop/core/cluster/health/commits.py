@@ -1,5 +1,6 @@
 """How often does the cluster commit, and is the next commit overdue? A plain server shows nothing else about writes."""
 
+from bisect import bisect
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
@@ -38,11 +39,11 @@ def usual_pause_ns(evidence: Evidence) -> int:
 
 def _steps(evidence: Evidence, rises: Sequence[Rise]) -> list[tuple[int, int]]:
     """Return the time and the writes from each rise to the next. An outage says nothing about the clients."""
-    ends_ns = [outage.ended_ns for outage in evidence.state.outages[-len(rises) :] if outage.ended_ns]
+    ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(rises) :] if outage.ended_ns)
     return [
         (after.at_ns - before.at_ns, after.progress - before.progress)
         for before, after in pairwise(rises)
-        if not any(before.at_ns < end_ns <= after.at_ns for end_ns in ends_ns)
+        if bisect(ends_ns, after.at_ns) <= bisect(ends_ns, before.at_ns)
     ]
 
 

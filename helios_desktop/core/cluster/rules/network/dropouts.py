@@ -26,7 +26,7 @@ def dropouts_ns(facts: Facts, node: str) -> list[EpochNs]:
     return [
         span.since_ns
         for (before, span), (_same, after) in pairwise(pairwise(spans))
-        if (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
-        and span.since_ns > since_ns
+        if span.since_ns > since_ns
+        and (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
         and after.term in (None, facts.leadership.term)
     ]
