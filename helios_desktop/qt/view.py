@@ -20,6 +20,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
@@ -119,6 +120,11 @@ class ViewContext(QObject):
     def replay(self) -> Replay | None:
         """The shown recording; None for a cluster."""
         return source if isinstance(source := self.navigator.source, Replay) else None
+
+    @property
+    def warnings(self) -> Sequence[LogWarning]:
+        """The warnings in the shown logs that no incident explains."""
+        return self.replay.warnings if self.replay else ()
 
     @property
     def demo(self) -> DemoAccess | None:

@@ -59,7 +59,7 @@ class ClusterConfig:
         jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
         ask: Asks the user for what SSH needs; None if there is no user.
         past: Observations from the demo or from logs, which a monitor applies before it connects; or None.
-        remarks: Sentences for the user about that past.
+        remarks: Sentences for the user about that past, or about how a recording was made.
         is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
         read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
             none. The field is None if the credentials cannot change.

@@ -102,13 +102,13 @@ class Opener:
                 raise
 
         found = await run(work)
+        remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
         try:
-            replay = await open_replay(found.path, config_of_recording(found.manifest, path))
+            replay = await open_replay(found.path, replace(config_of_recording(found.manifest, path), remarks=remarks))
         except EmptyError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
             raise unreadable(path, error) from error
-        replay.remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
         return replay, found.warning
 
     def _find_readable(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:

@@ -405,7 +405,7 @@ class GraphCanvas(QWidget):
             self.range.selected,
             self._read_ns,
             self._follower,
-            blind_since_ns(view.latest) if view.live else None,
+            blind_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,
         )

@@ -262,28 +262,15 @@ class EventDetails(DetailsPage):
 
     def _advice(self, event: Event) -> list[Step]:
         """Return what to do about an incident that is still open."""
-        view, incident = self._view, event.body
-        if view.live is None or not isinstance(incident, Incident):
-            return []
-        latest = next(
-            (other_incident for other_incident in view.latest.open_incidents if other_incident.key == incident.key),
-            None,
-        )
-        if latest is None:
-            return []
-        return advice.steps(latest, view.latest, self.clock_text)
+        view, key = self._view, event.body.key if isinstance(event.body, Incident) else None
+        latest = next((incident for incident in view.navigator.open_incidents if incident.key == key), None)
+        return [] if latest is None else advice.steps(latest, view.latest, self.clock_text)
 
     def _related(self, event: Event) -> str:
-        found = self._recorded_related
-        source = self._view.source
-        is_recent = source is not None and source.now_ns() - event.at_ns <= AROUND_NS
-        if (
-            self._number is not None
-            and self._from_memory() is not None
-            and source is not None
-            and self._view.live is not None
-        ):
-            found = related_events(source.log, self._number) if is_recent or not found else found
+        found, monitor = self._recorded_related, self._view.live
+        if monitor is not None and self._number is not None and self._from_memory() is not None:
+            is_recent = monitor.now_ns() - event.at_ns <= AROUND_NS
+            found = related_events(monitor.log, self._number) if is_recent or not found else found
         if not found:
             return paragraph(
                 "", "Loading…" if self._loading else "No other notable events within 10\N{NO-BREAK SPACE}s."

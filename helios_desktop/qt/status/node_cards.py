@@ -167,7 +167,9 @@ class NodeCard(RowButton):
         """
         view, theme = self._view, self._view.theme
         self.setChecked(view.node == card.node)
-        drawn = card, colour, labels, room, view.names, view.live is None
+        for link in self.links:
+            link.setEnabled(view.live is not None)
+        drawn = card, colour, labels, room, view.names
         if drawn == self._drawn:
             return
         self.card, self._drawn = card, drawn
@@ -179,7 +181,6 @@ class NodeCard(RowButton):
         values = [value for value in card.values if value.label in (labels or ())]
         for number, column in enumerate(self._values):
             column.setVisible(number < len(values))
-            column.setEnabled(not (view.live is None and number < len(values) and values[number].is_off))
         for value, column in zip(values, self._values, strict=False):
             column.show_value(value, card.node)
         self._placeholder.show_line(card.cause)

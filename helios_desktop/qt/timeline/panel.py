@@ -124,8 +124,8 @@ class TimelinePanel(QWidget):
         Returns:
             The event; None if it was deleted or the file cannot be read.
         """
-        live = self._origin[1]
-        event = None if live is None else live.log.get(number)
+        source = self._view.source
+        event = None if source is None else source.log.get(number)
         if event is None and self._file is not None:
             with suppress(*FAILURES):
                 event = self._file.reader().event(number)
@@ -243,7 +243,7 @@ class TimelinePanel(QWidget):
 
     @property
     def _is_held(self) -> bool:
-        if self._origin[1] is None or not self._has_page:
+        if not self._has_page:
             return False
         is_scrolled = self.rows.verticalScrollBar().value() > 0
         return not self._view.is_present or is_scrolled or self._is_reading or self.page.has_newer

@@ -20,6 +20,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import as_sentence, names_text, sorted_names
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
@@ -158,13 +159,12 @@ class Banner(QFrame):
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        monitor, replay = self._view.live, self._view.replay
         self._notice, self._confirmation = "", None
-        self._remarks = replay.remarks if replay else monitor.config.remarks if monitor else ()
+        self._remarks = self._view.source.config.remarks if self._view.source else ()
 
     def refresh(self) -> None:
         """Show the most important message, or hide the banner. Confirmations come first, then errors, then problems."""
-        source = self._view.source
+        source, monitor = self._view.source, self._view.live
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside
@@ -197,7 +197,9 @@ class Banner(QFrame):
         elif self._signed_out:
             names = names_text([other.shown_config.name for other in self._signed_out])
             self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
-        elif not (self._show_doubt() or self._offer_to_drop() or self._ask_for_gateways()):
+        elif not monitor or not (
+            self._show_doubt(monitor) or self._offer_to_drop(monitor) or self._ask_for_gateways(monitor)
+        ):
             self.hide()
 
     def _show_remarks(self) -> None:
@@ -222,36 +224,34 @@ class Banner(QFrame):
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
         observer = problem.observer
-        needs_login, can_act = needs_sign_in(observer), self._view.live is not None
+        needs_login = needs_sign_in(observer)
         offered = []
         # An open connection cannot be opened again, and after too many logins only waiting helps.
         if (
-            can_act
-            and not needs_login
+            not needs_login
             and observer.connection.phase is not Phase.LIVE
             and observer.connection.cause is not Cause.TOO_MANY_LOGINS
         ):
             offered.append(self.reconnect)
-        if can_act and (needs_login or observer.connection.phase is Phase.REJECTED):
+        if needs_login or observer.connection.phase is Phase.REJECTED:
             offered.append(self.sign_in)
         self._show(
             problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.end_ns)
         )
         self._details = _details(problem, self._view.end_ns)
 
-    def _show_doubt(self) -> bool:
+    def _show_doubt(self, monitor: Monitor) -> bool:
         """Say that this may be another cluster, and offer it a history of its own."""
-        doubt = None if self._view.live is None else self._view.live.doubt
+        doubt = monitor.doubt
         if doubt is None or doubt in self._dismissed_doubts:
             return False
         step = "It is recorded in the same history."
         self._show(Health.DEGRADED, as_sentence(summary(doubt)), step, self.save_as_new, self.dismiss)
         return True
 
-    def _offer_to_drop(self) -> bool:
+    def _offer_to_drop(self, monitor: Monitor) -> bool:
         """Offer to drop the address of a node that has left the cluster."""
-        monitor = self._view.live
-        if monitor is None or len(monitor.config.addresses) < 2:
+        if len(monitor.config.addresses) < 2:
             return False
         names = {address.name for address in monitor.config.addresses} - self._dismissed
         for observer in filter(monitor.state.is_removed, active_observers(monitor.state)):
@@ -262,10 +262,10 @@ class Banner(QFrame):
                 return True
         return False
 
-    def _ask_for_gateways(self) -> bool:
+    def _ask_for_gateways(self, monitor: Monitor) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
-        view, source = self._view, self._view.live
-        if source is None or len(source.config.addresses) > 1:
+        view = self._view
+        if len(monitor.config.addresses) > 1:
             return False
         only = next(
             (observer for observer in active_observers(view.latest) if observer.node and not observer.is_simulated),
@@ -278,7 +278,7 @@ class Banner(QFrame):
             return False
         if only.name != self._offered_gateway:
             self._offered_gateway = only.name
-            guessed = guess_gateways(source.config.addresses[0], only.node, view.latest)
+            guessed = guess_gateways(monitor.config.addresses[0], only.node, view.latest)
             self.addresses.setText(", ".join(str(address) for address in guessed))
             self.addresses.setCursorPosition(0)
         cause = f"You see only {only.node}."

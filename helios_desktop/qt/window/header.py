@@ -24,7 +24,6 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.navigator import LOADING
@@ -46,6 +45,7 @@ from helios_desktop.qt.widgets.labels import (
     show_tip,
 )
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
+from helios_desktop.qt.window.layout import label_of
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
@@ -143,15 +143,8 @@ class Header(QFrame):
 
     @property
     def _is_disconnected(self) -> bool:
-        monitor = self._view.live
-        causes = (
-            set()
-            if monitor is None
-            else {
-                (observer.connection.phase, observer.connection.cause) for observer in monitor.state.observers.values()
-            }
-        )
-        return causes == {(Phase.CLOSED, Cause.ASKED)}
+        connections = (observer.connection for observer in self._view.latest.observers.values())
+        return {(connection.phase, connection.cause) for connection in connections} == {(Phase.CLOSED, Cause.ASKED)}
 
     def refresh(self) -> None:
         """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
@@ -168,7 +161,7 @@ class Header(QFrame):
         self._now = headline.text
         if (past := view.past) is not None:
             headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
-            if past.incident is None and health.leader and view.replay is not None and view.replay.warnings:
+            if past.incident is None and health.leader and view.warnings:
                 headline = headline._replace(text="No fault at this time, but the logs have warnings")
         elif view.live is None:
             headline = self.summary or Headline("Reading the recording…", "", "")
@@ -189,7 +182,7 @@ class Header(QFrame):
             show_tip(self, health.text)
             self._announce(health)
         self._show_bar()
-        self._show_actions(health, problem if view.is_present else None)
+        self._show_actions(health, problem)
 
     def _announce(self, health: ClusterHealth) -> None:
         """Announce a new state, but not the figures that change while it lasts."""
@@ -211,7 +204,7 @@ class Header(QFrame):
         if source is None:
             return
         show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
-        environment = environment_of(source)
+        environment = label_of(source)
         is_wide = self.width() >= scaled(_WORDS_FROM_PX)
         elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
         self.cluster.show_parts("  ·  ".join(filter(None, (source.config.name, elsewhere))))
@@ -224,8 +217,7 @@ class Header(QFrame):
         self._show_present()
         band = self._band
         if not view.is_present:
-            label = environment if view.live else "RECORDING"
-            self.badge.show_text(label, view.theme.on_accent, view.theme.accent_fill)
+            self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
         elif source.config.colour:
             self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
         elif is_production(environment):
@@ -265,20 +257,25 @@ class Header(QFrame):
 
     def _show_present(self) -> None:
         view, live, health = self._view, self._view.live, self._view.latest_health
-        self.live.setVisible(live is not None)
-        level = shown_level(view.latest, health)
-        show_health(self.live, level if level in _WRONG and not view.is_present else Health.HEALTHY)
-        if live is not None and view.is_present:
+        if live is None:
+            self.live.hide()
+            return
+        if view.is_present:
             connections, unread = connection_summary(live.state, live.now_ns()), live.state.not_understood_text
             text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
+            show_health(self.live, Health.HEALTHY)
             self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
             show_tip(self.live, f"{recording_text(live)}\n{unread}".strip())
-        elif live is not None:
+        else:
+            level = shown_level(live.state, health)
+            show_health(self.live, level if level in _WRONG else Health.HEALTHY)
             self.live.show_parts(f"Now: {self._now}", "")
             show_tip(self.live, f"Now: {self._now}. {health.detail}")
+        self.live.show()
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
-        is_lost = self._is_disconnected or (problem is not None and health.level is Health.UNKNOWN)
+        has_failed = problem is not None and health.level is Health.UNKNOWN
+        is_lost = self._view.is_present and (self._is_disconnected or has_failed)
         self.reconnect.setText("Connect" if self._is_disconnected else "Reconnect now")
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG

@@ -67,8 +67,7 @@ class IncidentController:
         incident, last_ns = shown or (named, named.active_ns if named else None)
         if incident is None:
             return None
-        # A recording can stop while an incident is open, which says nothing about the present.
-        state = source.state if view.live else replace(source.state, open_incidents=())
+        state = replace(source.state, open_incidents=view.navigator.open_incidents)
         return describe_incident(latest_version(incident, source), state, clock_style(view.times), last_ns)
 
     def _update(self) -> None:

@@ -27,7 +27,7 @@ _VERSION: Final = 4
 
 
 def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
-    """Return the window title, such as `(2) prod-eu [PROD] · Helios` or `REPLAY · prod-eu · Helios`.
+    """Return the window title, such as `(2) prod-eu [PROD] · Helios` or `prod-eu [RECORDING] · Helios`.
 
     Args:
         source: The shown cluster; None for only the name of the app.
@@ -37,11 +37,14 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
         return f"({alerts}) {window_title(source)}"
     if source is None:
         return "Helios"
+    label = label_of(source)
+    return f"{source.config.name} [{label}] · Helios" if label else f"{source.config.name} · Helios"
+
+
+def label_of(source: ClusterSource) -> str:
+    """Return what badge and title add to the name, such as `PROD` or `DEMO RECORDING`; or ""."""
     environment = environment_of(source)
-    name = source.config.name + (f" [{environment}]" if environment else "")
-    if isinstance(source, Replay):
-        return f"REPLAY · {name} · Helios"
-    return f"{name} · Helios"
+    return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment
 
 
 class Heights(NamedTuple):

@@ -5,7 +5,6 @@ from PySide6.QtGui import QStandardItem, QStandardItemModel
 from PySide6.QtWidgets import QHeaderView, QVBoxLayout, QWidget
 
 from helios_desktop.core.model.formatting import clock_style, row_time_text
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
@@ -38,8 +37,7 @@ class WarningsTable(QWidget):
         view.appearance_changed.connect(self._fill)
 
     def _fill(self) -> None:
-        source, style = self._view.source, clock_style(self._view.times)
-        warnings, end_ns = (source.warnings, source.last_ns) if isinstance(source, Replay) else ((), 0)
+        warnings, end_ns, style = self._view.warnings, self._view.end_ns, clock_style(self._view.times)
         self._model.setRowCount(0)
         for warning in warnings:
             cells = warning.cells(lambda at_ns: row_time_text(at_ns, end_ns, style))

@@ -61,7 +61,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     assert [recording.path for recording in recent_recordings(settings)] == [target]
     replay = await open_replay(target, fake.monitor.config)
     window.view.navigator.open_file(replay)
-    assert window.windowTitle().startswith("REPLAY")
+    assert "[DEMO RECORDING]" in window.windowTitle()
 
 
 @pytest.mark.slow

@@ -184,7 +184,7 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     show(view, replay)
     header.refresh()
     QApplication.processEvents()
-    assert header.badge.text() == "RECORDING"
+    assert header.badge.text() == "DEMO RECORDING"
     assert painted.region.contains(QPoint(header.width() // 2, 2))
     await fake.monitor.close_recording()
 
