@@ -2,7 +2,6 @@
 
 import random
 from collections import deque
-from collections.abc import Callable
 from typing import Final
 
 from helios_gateway.simulation.engine.faults import (
@@ -26,16 +25,16 @@ from helios_gateway.simulation.engine.faults import (
     quoted,
 )
 from helios_gateway.simulation.engine.network import EventQueue, Network, NetworkProfile
-from helios_gateway.simulation.engine.node import SimulatedNode
+from helios_gateway.simulation.engine.node import SimulatedNode, World
 from helios_gateway.simulation.engine.raft import Raft
-from helios_gateway.simulation.engine.raft_interface import Configuration, LogEntry, RaftSettings, Storage
+from helios_gateway.simulation.engine.raft_interface import Configuration, RaftSettings, Storage
 from helios_gateway.simulation.engine.reports import SimulationEvent
 
 MAX_MEMBERS: Final = 15
 MEMBERSHIP_RETRY_S: Final = 0.2
 
 
-class RaftCluster:
+class RaftCluster(World):
     """The nodes of a simulation and their network. The constructor starts the nodes.
 
     Args:
@@ -45,11 +44,6 @@ class RaftCluster:
         settings: The timing and limits of each server.
         network_profile: The properties of the network without faults.
         raft_class: `Raft`, or a subclass in a test.
-
-    Attributes:
-        servers: The nodes by name, running or not.
-        events: The events that `take_events` has not returned yet.
-        on_committed: Called with the entries that a leader has committed.
     """
 
     def __init__(
@@ -62,14 +56,7 @@ class RaftCluster:
         network_profile: NetworkProfile,
         raft_class: type[Raft],
     ) -> None:
-        self.event_queue = event_queue
-        self.network = Network(network_profile, rng)
-        self.events: list[SimulationEvent] = []
-        self.on_committed: Callable[[list[LogEntry]], None] = lambda _entries: None
-        self._rng = rng
-        self._settings = settings
-        self._raft_class = raft_class
-        self.servers: dict[str, SimulatedNode] = {}
+        super().__init__(event_queue, Network(network_profile, rng), rng, settings, raft_class)
         self._removed: dict[str, Storage] = {}
         self._membership_changes: deque[tuple[str, bool]] = deque()  # the node, and whether to add it
         configuration = Configuration(tuple(sorted(f"node{number}" for number in range(1, nodes + 1))))
@@ -77,10 +64,6 @@ class RaftCluster:
             self._create_node(f"node{number}", Storage(configuration))
         for server in self.servers.values():
             server.start()
-
-    def add_event(self, event: SimulationEvent) -> None:
-        """Add an event to `events`."""
-        self.events.append(event)
 
     def take_events(self) -> list[SimulationEvent]:
         """Return the events since the last call, in order."""
@@ -296,18 +279,7 @@ class RaftCluster:
         return any(node in server.storage.configurations[-1][1].voters for server in self.servers.values())
 
     def _create_node(self, node: str, storage: Storage) -> None:
-        self.servers[node] = SimulatedNode(
-            node,
-            storage,
-            add_event=self.add_event,
-            on_committed=lambda entries: self.on_committed(entries),  # noqa: PLW0108 - it is replaced later
-            servers=self.servers,
-            event_queue=self.event_queue,
-            network=self.network,
-            rng=self._rng,
-            settings=self._settings,
-            raft_class=self._raft_class,
-        )
+        self.servers[node] = SimulatedNode(node, storage, self)
 
     def _delete_node(self, node: str) -> None:
         server = self.servers[node]

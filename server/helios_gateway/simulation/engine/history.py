@@ -1,6 +1,6 @@
 """What a node records about itself: its runs, and the round-trip times to its peers."""
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Sequence
 from typing import Final
 
@@ -156,20 +156,18 @@ class PeerTimings:
             self.append_entries.to_record(),
             self.request_vote.to_record(),
             self.install_snapshot.to_record(),
-            self._aggregate().to_record(),
+            self._aggregate(),
             self.last_contact_s,
             self.consecutive_errors < ERRORS_UNTIL_UNREACHABLE,
             self.consecutive_errors,
             self.consecutive_refusals,
         )
 
-    def _aggregate(self) -> RpcTimings:
+    def _aggregate(self) -> RpcRecord:
         all_timings = (self.append_entries, self.request_vote, self.install_snapshot)
-        total = RpcTimings()
-        total.count = sum(timings.count for timings in all_timings)
-        total.recent = self.recent
-        total.error_count = sum(timings.error_count for timings in all_timings)
-        return total
+        count = sum(timings.count for timings in all_timings)
+        error_count = sum(timings.error_count for timings in all_timings)
+        return rpc_record(count, error_count, [duration_s * 1e3 for duration_s in self.recent])
 
 
 class RoundTrips:
@@ -180,14 +178,12 @@ class RoundTrips:
     """
 
     def __init__(self) -> None:
-        self._peers: dict[str, PeerTimings] = {}
+        self._peers: dict[str, PeerTimings] = defaultdict(PeerTimings)
         self._pending: dict[int, tuple[float, PeerTimings, RpcTimings]] = {}
 
     def request_sent(self, request: Request, now: float) -> None:
         """Start to time a request that is sent at `now`, in simulated seconds."""
-        peer = self._peers.get(request.receiver)
-        if peer is None:
-            peer = self._peers[request.receiver] = PeerTimings()
+        peer = self._peers[request.receiver]
         if isinstance(request, AppendEntries):
             timings = peer.append_entries
         elif isinstance(request, RequestVote):

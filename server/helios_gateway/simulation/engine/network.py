@@ -78,7 +78,6 @@ class Network:
         self._blocked: set[tuple[str, str]] = set()
         self._delay_s: dict[str, tuple[float, float]] = {}  # the minimum, and the maximum of a random addition
         self._loss: dict[str, float] = {}
-        self._update_has_faults()
 
     @property
     def is_healthy(self) -> bool:
@@ -100,16 +99,14 @@ class Network:
         jitter = self._random()
         # With the fourth power, most messages are fast and a few are late.
         at_s = now + self._profile.delay_s + self._profile.jitter_s * jitter * jitter * jitter * jitter
-        if not self._has_faults:
+        if self.is_healthy and not (self._profile.loss or self._profile.duplication):
             return (at_s,)
         if (sender, receiver) in self._blocked or self._random() < self._loss_between(sender, receiver):
             return ()
-        delay_s = self._delay_s
-        if delay_s:
-            for node in (self.ALL_NODES, sender, receiver):
-                if node in delay_s:
-                    minimum_s, addition_s = delay_s[node]
-                    at_s += minimum_s + (addition_s * self._random() if addition_s else 0.0)
+        for node in (self.ALL_NODES, sender, receiver):
+            if node in self._delay_s:
+                minimum_s, addition_s = self._delay_s[node]
+                at_s += minimum_s + (addition_s * self._random() if addition_s else 0.0)
         if self._random() < self._profile.duplication:
             return (at_s, at_s + self._profile.jitter_s * self._random())
         return (at_s,)
@@ -123,7 +120,6 @@ class Network:
         self._blocked.update((node, other) for node in nodes for other in others)
         if not one_way:
             self._blocked.update((other, node) for node in nodes for other in others)
-        self._update_has_faults()
 
     def set_delay(self, node: str, delay_s: float, jitter_s: float = 0.0) -> None:
         """Delay the messages from and to a node. If both times are 0, the fault ends.
@@ -136,7 +132,6 @@ class Network:
         self._delay_s.pop(node, None)
         if delay_s or jitter_s:
             self._delay_s[node] = (delay_s, jitter_s)
-        self._update_has_faults()
 
     def set_loss(self, node: str, loss: float) -> None:
         """Drop a share of the messages from and to a node.
@@ -148,7 +143,6 @@ class Network:
         self._loss.pop(node, None)
         if loss:
             self._loss[node] = loss
-        self._update_has_faults()
 
     def heal(self, nodes: frozenset[str] | None) -> None:
         """End the faults on the links of `nodes`; all faults if None."""
@@ -161,11 +155,6 @@ class Network:
             for node in nodes:
                 self._delay_s.pop(node, None)
                 self._loss.pop(node, None)
-        self._update_has_faults()
-
-    def _update_has_faults(self) -> None:
-        profile = self._profile
-        self._has_faults = not self.is_healthy or profile.loss > 0 or profile.duplication > 0
 
     def _loss_between(self, sender: str, receiver: str) -> float:
         delivered = 1.0 - self._profile.loss

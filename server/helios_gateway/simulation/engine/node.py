@@ -2,7 +2,8 @@
 
 import random
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
@@ -10,8 +11,6 @@ from helios_gateway.simulation.engine.history import RoundTrips, RunHistory
 from helios_gateway.simulation.engine.network import EventQueue, Network
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import (
-    AppendEntries,
-    AppendReply,
     Configuration,
     InstallSnapshot,
     LogEntry,
@@ -19,11 +18,9 @@ from helios_gateway.simulation.engine.raft_interface import (
     RaftSettings,
     RaftSnapshot,
     RaftState,
+    Reply,
     Request,
-    RequestVote,
-    SnapshotReply,
     Storage,
-    VoteReply,
 )
 from helios_gateway.simulation.engine.reports import (
     MetricView,
@@ -40,13 +37,40 @@ from helios_gateway.simulation.engine.reports import (
 
 BASE_PORT: Final = 8000
 SNAPSHOT_SETUP_S: Final = 0.004
-_REPLIES: Final = (AppendReply, VoteReply, SnapshotReply)
-_REQUESTS: Final = (AppendEntries, RequestVote, InstallSnapshot)
 
 
 def address_of(node: str) -> str:
     """Return the address of a node, such as localhost:8001 for node1."""
     return f"localhost:{BASE_PORT + int(node.removeprefix('node'))}"
+
+
+@dataclass(eq=False)
+class World:
+    """What all nodes of a simulation share.
+
+    Attributes:
+        event_queue: The simulated clock and its scheduled actions.
+        network: Decides when messages arrive.
+        rng: The source of randomness for the servers and the speed of their disks.
+        settings: The timing and limits of each server.
+        raft_class: `Raft`, or a subclass in a test.
+        servers: The nodes by name, running or not.
+        events: The events of all nodes that have not been taken yet.
+        on_committed: Called with the entries that a leader has committed.
+    """
+
+    event_queue: EventQueue
+    network: Network
+    rng: random.Random
+    settings: RaftSettings
+    raft_class: type[Raft]
+    servers: "dict[str, SimulatedNode]" = field(default_factory=dict)
+    events: list[SimulationEvent] = field(default_factory=list)
+    on_committed: Callable[[list[LogEntry]], None] = lambda _entries: None
+
+    def add_event(self, event: SimulationEvent) -> None:
+        """Add an event to `events`."""
+        self.events.append(event)
 
 
 class SimulatedNode:
@@ -56,14 +80,7 @@ class SimulatedNode:
         node: The name, such as "node1".
         storage: The disk. It survives the process, and even the removal of the node: without its old vote, a node that
             is added again could vote twice in a term.
-        add_event: Called with each event of the node.
-        on_committed: Called with the entries that the node commits as leader.
-        servers: All nodes by name. The caller keeps the mapping up to date.
-        event_queue: The simulated clock and its scheduled actions.
-        network: Decides when messages arrive.
-        rng: The source of randomness for the server and the speed of the disk.
-        settings: The server's timing and limits.
-        raft_class: `Raft`, or a subclass in a test.
+        world: What the node shares with the other nodes.
 
     Attributes:
         raft: The server; None while the process is stopped.
@@ -72,20 +89,7 @@ class SimulatedNode:
         disk_delay_s: How long each write to a slow disk takes; 0 for a normal disk.
     """
 
-    def __init__(
-        self,
-        node: str,
-        storage: Storage,
-        *,
-        add_event: Callable[[SimulationEvent], None],
-        on_committed: Callable[[list[LogEntry]], None],
-        servers: "Mapping[str, SimulatedNode]",
-        event_queue: EventQueue,
-        network: Network,
-        rng: random.Random,
-        settings: RaftSettings,
-        raft_class: type[Raft],
-    ) -> None:
+    def __init__(self, node: str, storage: Storage, world: World) -> None:
         self.id = node
         self.address = address_of(node)
         self.storage = storage
@@ -95,18 +99,12 @@ class SimulatedNode:
         self.uptime = RunHistory()
         self.snapshots: deque[SnapshotRecord] = deque(maxlen=100)
         self.metrics: dict[str, MetricView] = {}
-        self._add_event = add_event
-        self._on_committed = on_committed
-        self._servers = servers
-        self._event_queue = event_queue
-        self._network = network
-        self._rng = rng
-        self._settings = settings
-        self._raft_class = raft_class
+        self._world = world
+        self._event_queue = world.event_queue
         self._round_trips = RoundTrips()
         self._applied: deque[tuple[float, int]] = deque()
         self._backlog: list[Callable[[], None]] = []
-        self._disk_bytes_per_s = rng.uniform(4e6, 12e6)
+        self._disk_bytes_per_s = world.rng.uniform(4e6, 12e6)
         self._snapshot_started_s = 0.0
         self._timer_s = float("inf")
 
@@ -115,9 +113,9 @@ class SimulatedNode:
         now = self._event_queue.now
         self._round_trips = RoundTrips()
         self.metrics = {}
-        self.raft = self._raft_class(self.id, self.storage, self, self._settings, self._rng, now)
+        self.raft = self._world.raft_class(self.id, self.storage, self, self._world.settings, self._world.rng, now)
         self.uptime.started(now, self.storage.term)
-        self._add_event(Started(now, self.id))
+        self._world.add_event(Started(now, self.id))
         self.update_timer()
 
     def stop(self, reason: str) -> None:
@@ -128,7 +126,7 @@ class SimulatedNode:
         self.is_frozen = False
         self._backlog.clear()
         self._timer_s = float("inf")
-        self._add_event(Stopped(now, self.id, reason))
+        self._world.add_event(Stopped(now, self.id, reason))
 
     def freeze(self) -> None:
         """Suspend the process, which must be running, as SIGSTOP does."""
@@ -160,7 +158,7 @@ class SimulatedNode:
             self._backlog.append(partial(self.receive, message))
         elif raft is not None:
             now = self._event_queue.now
-            if isinstance(message, _REPLIES):
+            if isinstance(message, Reply):
                 self._round_trips.reply_received(message, now)
             raft.receive(message, now)
             if self.disk_delay_s:
@@ -168,8 +166,8 @@ class SimulatedNode:
                 self._drop_old_applied(now)
             if raft.deadline < self._timer_s:
                 self.update_timer()
-        elif isinstance(message, _REQUESTS) and self._network.is_open(self.id, message.sender):
-            sender = self._servers.get(message.sender)
+        elif isinstance(message, Request) and self._world.network.is_open(self.id, message.sender):
+            sender = self._world.servers.get(message.sender)
             if sender is not None:
                 sender.connection_refused(message)
 
@@ -192,7 +190,7 @@ class SimulatedNode:
         if self.raft is None:
             return False
         # A process that was never started cannot catch up before it becomes a voter.
-        has_learner = voter not in self._servers or self._servers[voter].uptime.has_started
+        has_learner = voter not in self._world.servers or self._world.servers[voter].uptime.has_started
         is_done = self.raft.change_membership(
             voter=voter, is_add=is_add, now=self._event_queue.now, has_learner=has_learner
         )
@@ -266,20 +264,20 @@ class SimulatedNode:
     def send(self, message: Message) -> None:
         """Send a message over the network."""
         event_queue = self._event_queue
-        receiver = self._servers.get(message.receiver)
+        receiver = self._world.servers.get(message.receiver)
         if receiver is not None:
             # A server writes its state to disk before it sends a message.
             sent_s = event_queue.now + self.disk_delay_s
             if isinstance(message, InstallSnapshot):
-                sent_s += self._network.transfer_s(message.snapshot.size_bytes)
-            for at_s in self._network.arrivals(self.id, message.receiver, sent_s):
+                sent_s += self._world.network.transfer_s(message.snapshot.size_bytes)
+            for at_s in self._world.network.arrivals(self.id, message.receiver, sent_s):
                 event_queue.schedule(at_s, receiver.receive, message)
 
     def role_changed(self, old: RaftState, new: RaftState) -> None:
         """Record and report the new role."""
         now, term = self._event_queue.now, self.storage.term
         self.uptime.role_changed(now, old, new, term)
-        self._add_event(StateChanged(now, self.id, str(old), str(new), term))
+        self._world.add_event(StateChanged(now, self.id, str(old), str(new), term))
 
     def configuration_changed(self, old: Configuration, new: Configuration) -> None:
         """Add a `PeerChanged` event to the simulation for each voter that was added or removed, except this node."""
@@ -290,11 +288,11 @@ class SimulatedNode:
         ):
             for peer in peers:
                 if peer != self.id:
-                    self._add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
+                    self._world.add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
 
     def committed(self, entries: list[LogEntry]) -> None:
         """Pass the entries that this node has committed as leader to `on_committed`. `Raft` calls this."""
-        self._on_committed(entries)
+        self._world.on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
         """Schedule the end of a simulated snapshot write, according to its size and the speed of the disk.
@@ -320,4 +318,6 @@ class SimulatedNode:
             return  # the process has stopped meanwhile, or the leader has sent a newer snapshot
         duration_ms = (now - self._snapshot_started_s) * 1e3
         self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, duration_ms))
-        self._add_event(SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms))
+        self._world.add_event(
+            SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms)
+        )

@@ -611,7 +611,8 @@ class Raft:
                 break
             known += 1
         if known < len(entries):
-            storage.extend(entries[known:])
+            for entry in entries[known:]:
+                storage.append(entry)
             self._update_configuration()
 
     def _index_before_term_of(self, index: int) -> int:

@@ -139,16 +139,6 @@ class Storage:
             self.configurations.append((index, entry.command))
         return index
 
-    def extend(self, entries: tuple[LogEntry, ...]) -> None:
-        """Append one or more entries to the log."""
-        log = self.log
-        for index, entry in enumerate(entries, log.last_index + 1):
-            if isinstance(entry.command, Configuration):
-                self.configurations.append((index, entry.command))
-        log.entries.extend(entries)
-        log.last_index += len(entries)
-        log.last_term = entries[-1].term
-
     def truncate(self, index: int) -> None:
         """Delete the entry at `index` and all later ones, including their configurations."""
         self.log.truncate(index)
@@ -235,108 +225,79 @@ class RaftSettings(Struct, frozen=True):
     check_quorum: bool = True
 
 
-class AppendEntries(Struct, frozen=True, gc=False):
-    """A leader's request to replicate entries (Raft paper, figure 2).
+class _Rpc(Struct, frozen=True, gc=False):
+    """A request or its reply.
 
     Attributes:
         sender: The name of the sending node.
         receiver: The name of the receiving node.
         term: The sender's current term.
         request_id: Identifies the request among those of its sender. The reply repeats it.
+    """
+
+    sender: str
+    receiver: str
+    term: int
+    request_id: int
+
+
+class AppendEntries(_Rpc, frozen=True, gc=False):
+    """A leader's request to replicate entries (Raft paper, figure 2).
+
+    Attributes:
         prev_index: The index of the entry before `entries`.
         prev_term: The term of that entry.
         entries: The entries to store; empty for a heartbeat.
         commit_index: The leader's commit index.
     """
 
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     prev_index: int
     prev_term: int
     entries: tuple[LogEntry, ...]
     commit_index: int
 
 
-class AppendReply(Struct, frozen=True, gc=False):
+class AppendReply(_Rpc, frozen=True, gc=False):
     """The reply to `AppendEntries`.
 
     Attributes:
-        sender: The name of the sending node.
-        receiver: The name of the receiving node.
-        term: The sender's current term.
-        request_id: The id of the request.
         is_success: Whether the follower accepted the request.
         index: The last index up to which the logs match. After a failure, the `prev_index` that the leader should try.
     """
 
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     is_success: bool
     index: int
 
 
-class RequestVote(Struct, frozen=True, gc=False):
+class RequestVote(_Rpc, frozen=True, gc=False):
     """A candidate's request for a vote.
 
     Attributes:
-        sender: The name of the sending node.
-        receiver: The name of the receiving node.
-        term: The sender's current term.
-        request_id: Identifies the request among those of its sender. The reply repeats it.
         last_index: The index of the candidate's last log entry.
         last_term: The term of that entry.
         is_transfer: Whether the leader asked for this election, so that voters accept it although they have a leader.
     """
 
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     last_index: int
     last_term: int
     is_transfer: bool
 
 
-class VoteReply(Struct, frozen=True, gc=False):
-    """The reply to `RequestVote`.
+class VoteReply(_Rpc, frozen=True, gc=False):
+    """The reply to `RequestVote`."""
 
-    `sender` and `receiver` are node names, `term` is the sender's term, and `request_id` repeats that of the request.
-    """
-
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     is_granted: bool
 
 
-class InstallSnapshot(Struct, frozen=True, gc=False):
-    """Sends a whole snapshot to a follower that needs entries which the leader's log no longer has.
+class InstallSnapshot(_Rpc, frozen=True, gc=False):
+    """Sends a whole snapshot to a follower that needs entries which the leader's log no longer has."""
 
-    `sender` names the leader, and `receiver` the follower. The reply repeats `request_id`.
-    """
-
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     snapshot: RaftSnapshot
 
 
-class SnapshotReply(Struct, frozen=True, gc=False):
-    """The reply to `InstallSnapshot`: the follower has everything up to `index`.
+class SnapshotReply(_Rpc, frozen=True, gc=False):
+    """The reply to `InstallSnapshot`: the follower has everything up to `index`."""
 
-    `sender` and `receiver` are node names, `term` is the sender's term, and `request_id` repeats that of the request.
-    """
-
-    sender: str
-    receiver: str
-    term: int
-    request_id: int
     index: int
 
 

@@ -31,13 +31,11 @@ def configuration_indices(storage: Storage) -> list[int]:
     return [at for at, _configuration in storage.configurations]
 
 
-def test_append_and_extend_produce_the_same_log() -> None:
-    one_by_one, together = ten_entries(), Storage(THREE)
-    together.extend(tuple(one_by_one.log.entries))
-    for storage in (one_by_one, together):
-        assert (storage.log.last_index, storage.log.last_term) == (10, 5)
-        assert configuration_indices(storage) == [0, 3, 7]
-        assert [storage.configuration_at(index) for index in (2, 3, 6, 7, 10)] == [THREE, FOUR, FOUR, TWO, TWO]
+def test_appending_tracks_the_last_entry_and_the_configurations() -> None:
+    storage = ten_entries()
+    assert (storage.log.last_index, storage.log.last_term) == (10, 5)
+    assert configuration_indices(storage) == [0, 3, 7]
+    assert [storage.configuration_at(index) for index in (2, 3, 6, 7, 10)] == [THREE, FOUR, FOUR, TWO, TWO]
 
 
 def test_truncating_the_log_removes_its_configurations() -> None:
