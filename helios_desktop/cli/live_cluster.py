@@ -5,7 +5,7 @@ import random
 import sys
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
@@ -19,6 +19,7 @@ from helios_desktop.cli.time_options import past_ns
 from helios_desktop.core.alerts.alerting import notifying
 from helios_desktop.core.alerts.channels import channels_of
 from helios_desktop.core.cluster.history.roles import unknown_ns
+from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
@@ -58,8 +59,6 @@ _EXIT_CODES: Final = {
     FailureKind.NO_STATUS: ExitCode.NO_STATUS,
     FailureKind.CANNOT_CONNECT: ExitCode.CANNOT_CONNECT,
 }
-
-Listener = Callable[[Observation, tuple[Event, ...]], None]
 
 
 @dataclass(frozen=True)
@@ -153,6 +152,7 @@ class Watch:
         *,
         is_patient: bool = False,
     ) -> None:
+        self.counters = EventCounters(monitor)
         self._monitor = monitor
         self._report = report
         self._on_connected = on_connected
@@ -176,13 +176,19 @@ class Watch:
         if not self._result.done():
             self._result.set_result(result)
 
-    async def run(self, for_s: float | None) -> CommandResult:
-        """Run for `for_s` seconds, or until something stops it.
+    async def run(self, for_s: float | None, *listeners: Listener) -> CommandResult:
+        """Run for `for_s` seconds, or until something stops it. `listeners` and `counters` get each observation.
 
         Ctrl-C is a result, not an exception. Only a second Ctrl-C raises SystemExit.
         """
+        with ExitStack() as listening:
+            for listener in (*listeners, self.counters.count):
+                listening.callback(self._monitor.listen(listener))
+            await self._monitor.run_past()  # it does not count towards `for_s`
+            return await self._run_live(for_s)
+
+    async def _run_live(self, for_s: float | None) -> CommandResult:
         loop = asyncio.get_running_loop()
-        await self._monitor.run_past()  # it does not count towards `for_s`
         remove_listener = self._monitor.listen(self._on_observation)
         time_limit = None if for_s is None else loop.call_later(for_s, self._on_time_limit)
         running = asyncio.create_task(self._monitor.run(), name="monitor")
@@ -315,15 +321,9 @@ async def print_live(
     """
     watch = Watch(monitor, partial(print_message, err), on_connected)
     output = Output(out, watch.stop)
-    counters = EventCounters(monitor)
-    remove_listeners = [monitor.listen(make_listener(output)), monitor.listen(counters.count)]
-    try:
-        result = await watch.run(for_s)
-    finally:
-        for remove_listener in remove_listeners:
-            remove_listener()
+    result = await watch.run(for_s, make_listener(output))
     output.flush()
     print_ending(err, result)
     if result.error is None and result.reason is not StopReason.OUTPUT_CLOSED:
-        err.write(counters.summary() + "\n")
+        err.write(watch.counters.summary() + "\n")
     return result.code

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
-from helios_desktop.cli.live_cluster import EventCounters, LiveCluster, Watch
+from helios_desktop.cli.live_cluster import LiveCluster, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
@@ -103,24 +103,20 @@ async def record_live(
     watch = Watch(
         monitor, progress.print_message, on_connected=lambda: progress.print_message(connected), is_patient=is_patient
     )
-    counters = EventCounters(monitor)
-    remove_listeners = [monitor.listen(progress.count), monitor.listen(counters.count)]
     display = Tasks()  # the recording continues without its progress
     display.start(progress.run(), "progress")
     try:
-        result = await watch.run(for_s)
+        result = await watch.run(for_s, progress.count)
     finally:
         await display.close()
         progress.line.clear()
-        for remove_listener in remove_listeners:
-            remove_listener()
         lost = await monitor.close_recording()
         remove_lock(path)
     if result.error is not None and not watch.has_seen_outage:
         remove(path)
         raise result.error
     status = appender.status
-    return RecordingResult(result, counters.summary(), lost, status.problem, status.set_aside)
+    return RecordingResult(result, watch.counters.summary(), lost, status.problem, status.set_aside)
 
 
 class _RecordingProgress:

@@ -4,11 +4,12 @@ from collections.abc import Iterable
 from typing import Final, TextIO
 
 from helios_desktop.cli.event_lines import line_start
-from helios_desktop.cli.live_cluster import Listener, print_live
+from helios_desktop.cli.live_cluster import print_live
 from helios_desktop.cli.output import Output
 from helios_desktop.core.cluster.headline import tunnel_doubt
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents.rows import incident_row
+from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import log_time_text

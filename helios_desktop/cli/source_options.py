@@ -193,16 +193,8 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
             if connect is not None or list(names) not in ([], ["etcd"]):
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
             names, connect = (), endpoint_addresses(endpoints)
-        access = {
-            other_field.name: values.pop(other_field.name)
-            for other_field in fields(SourceOptions)
-            if other_field.name != "name"
-        }
-        demo = {
-            other_field.name: values.pop(other_field.name)
-            for other_field in fields(DemoOptions)
-            if other_field.name != "has_past"
-        }
+        access = _pop_fields(values, SourceOptions)
+        demo = _pop_fields(values, DemoOptions)
         given = {key: value for key, value in demo.items() if value is not None and value is not False}
         source = _source(names, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
         check(source)
@@ -210,6 +202,11 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
 
     with_source.__doc__ = f"{inspect.getdoc(callback) or ''}\n\n{explanation}"
     return _OPTIONS(with_source)
+
+
+def _pop_fields(values: dict[str, Any], options: type[SourceOptions | DemoOptions]) -> dict[str, Any]:
+    """Remove and return the values that are named like a field of `options`."""
+    return {option.name: values.pop(option.name) for option in fields(options) if option.name in values}
 
 
 def _source(names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> GivenSource:

@@ -12,7 +12,7 @@ STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_thre
 WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/system/tasks.py: start": "`_end` reports its exception",
     "helios_desktop/core/system/tasks.py: uninterrupted": "it waits for the task, and takes its result",
-    "helios_desktop/cli/live_cluster.py: run": "`_on_monitor_done` passes its exception to the command",
+    "helios_desktop/cli/live_cluster.py: _run_live": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
     "helios_desktop/core/journal/appender.py: open": "its failure is logged, and raises the alert `not_recording`",

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, TextIO, TypeVar
+from typing import Any, Final, TextIO
 
 import click
 from msgspec.structs import replace
@@ -38,19 +38,22 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 
-_WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
-Result_co = TypeVar("Result_co", covariant=True)
+WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
 
 
-class WriteFile(Protocol[Result_co]):
-    """Writes the matching events of a recording to a file.
+@dataclass(frozen=True)
+class RecordedPart:
+    """The part of a recording that `export` or `report` writes.
 
-    Pass `is_complete=False` if recording was stopped before the requested time was over.
+    Attributes:
+        is_complete: False if data was lost, or recording was stopped before the requested time was over.
+        code: The exit code of the command, if the file can be written.
     """
 
-    def __call__(  # noqa: D102 - see above
-        self, recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> Result_co: ...
+    path: Path
+    bounds: TimeRange
+    is_complete: bool = True
+    code: ExitCode = ExitCode.SUCCESS
 
 
 @dataclass(frozen=True)
@@ -163,34 +166,33 @@ async def open_source(source: GivenSource, options: ExportOptions) -> AsyncItera
 async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
-    """Save the rows of `source` in a file, as `write_file` does. Returns the exit code."""
+    """Save the rows of `source` in a file, and return the exit code. Raises `CommandError`."""
     typed = replace(options.typed, types=options.types or options.typed.types)
     is_default = file_format.has_rows and not options.kinds and typed.types is None
     kinds = options.kinds if file_format.has_rows else options.kinds or ALL_KINDS
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(
-        recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> Exported:
-        chosen = replace(typed, since_ns=events.since_ns or typed.since_ns, until_ns=events.until_ns or typed.until_ns)
-        request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=is_complete)
-        return write_export(options.path, EventSource(recording), request, progress=progress, is_cancelled=is_cancelled)
+    def write(part: RecordedPart, progress: Progress, is_cancelled: IsCancelled) -> Exported:
+        times = resolve_range(part.path, part.bounds, options.zone)
+        chosen = replace(typed, since_ns=times.since_ns or typed.since_ns, until_ns=times.until_ns or typed.until_ns)
+        request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=part.is_complete)
+        return write_export(options.path, EventSource(part.path), request, progress=progress, is_cancelled=is_cancelled)
 
-    exported, code = await write_file(source, options, write, err)
+    async with recorded_part(source, options, err) as part:
+        exported = await run_job(partial(write, part), "writing", failures=WRITE_ERRORS, err=err)
     if exported.warning:
         print_message(err, exported.warning)
     if is_default and not options.has_periodic:
         print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
     noun = "row" if file_format.has_rows else "record"
     print_message(err, f"{plural(exported.count, noun)} in {options.path}")
-    return code
+    return part.code
 
 
-async def write_file(
-    source: Path | LiveCluster, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
-) -> tuple[Result_co, ExitCode]:
-    """Call `write` with a recording, and return its result and the exit code. A live cluster is recorded first.
+@asynccontextmanager
+async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err: TextIO) -> AsyncIterator[RecordedPart]:
+    """Yield what is to be written. A live cluster is recorded first, and its summary is printed afterwards.
 
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
     Raises `CommandError`, before anything is recorded if the file cannot be written.
@@ -198,24 +200,8 @@ async def write_file(
     warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
     check_new_file(options.path, overwrites=True)
     if isinstance(source, Path):
-        return await _export_recording(source, options, write, err), ExitCode.SUCCESS
-    return await _export_live(source, options, write, err)
-
-
-async def _export_recording(
-    source: Path, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
-) -> Result_co:
-    def work(progress: Progress, is_cancelled: IsCancelled) -> Result_co:
-        times = resolve_range(source, options.bounds, options.zone)
-        events = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
-        return write(source, events, progress, is_cancelled, is_complete=True)
-
-    return await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
-
-
-async def _export_live(
-    source: LiveCluster, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
-) -> tuple[Result_co, ExitCode]:
+        yield RecordedPart(source, options.bounds)
+        return
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         journal = Path(folder) / "recorded.journal"
         recorded = await record_live(
@@ -228,9 +214,7 @@ async def _export_live(
         if recorded.result.error is not None:
             raise recorded.result.error
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
-        work = partial(write, journal, EventFilter(types=options.types), is_complete=is_complete)
-        written = await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
+        yield RecordedPart(journal, WHOLE_RECORDING, is_complete, recorded.result.code)
         err.write(recorded.summary + "\n")
         if not recorded.is_complete:
             print_message(err, recorded.missing_data)
-    return written, recorded.result.code

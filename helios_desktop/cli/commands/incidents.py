@@ -14,12 +14,13 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
-from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
+from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row, incident_rows, open_rows
+from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range

@@ -1,13 +1,22 @@
 """`helios-desktop report`: saves an incident report of a recording or a live cluster."""
 
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.commands.export import ExportOptions, export_options, open_source, write_file
+from helios_desktop.cli.commands.export import (
+    WRITE_ERRORS,
+    ExportOptions,
+    RecordedPart,
+    export_options,
+    open_source,
+    recorded_part,
+)
 from helios_desktop.cli.live_cluster import LiveCluster
-from helios_desktop.cli.output import print_message
+from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
@@ -28,24 +37,22 @@ async def command(*, source: GivenSource, since: Instant | None, until: Instant 
 
 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
-    """Save the incident report of `source`, as `write_file` does. Returns the exit code."""
+    """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
 
-    def write(
-        recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> int:
-        del is_complete  # the report shows its time range
+    def write(part: RecordedPart, progress: Progress, is_cancelled: IsCancelled) -> None:
+        times = resolve_range(part.path, part.bounds, options.zone)
         write_report(
             options.path,
-            recording,
+            part.path,
             zone=options.zone,
             progress=progress,
             is_cancelled=is_cancelled,
-            since_ns=events.since_ns,
-            until_ns=events.until_ns,
-            event_filter=EventFilter(types=events.types),
+            since_ns=times.since_ns,
+            until_ns=times.until_ns,
+            event_filter=EventFilter(types=options.types),
         )
-        return 0
 
-    _count, code = await write_file(source, options, write, err)
+    async with recorded_part(source, options, err) as part:
+        await run_job(partial(write, part), "writing", failures=WRITE_ERRORS, err=err)
     print_message(err, f"saved the report to {options.path}")
-    return code
+    return part.code

@@ -15,12 +15,13 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
+from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, print_ending, print_message
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
+from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.search import Search

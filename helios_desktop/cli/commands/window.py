@@ -76,7 +76,17 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
     help="Print the version and exit.",
 )
 @optional_source_argument
-def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, int]:
+def command(
+    source: GivenSource,
+    *,
+    theme: str | None,
+    screenshot: Path | None,
+    after_s: float | None,
+    size: tuple[int, int] | None,
+    reanalyzes: bool,
+    or_terminal: bool,
+    since: Instant | None,
+) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
     It opens a window, or runs in the terminal if there is no display. It also shows recordings, etcd and etcd's logs.
@@ -90,26 +100,7 @@ def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, in
       helios-desktop ssh://admin@cp1              a live etcd, over SSH
       helios-desktop cp1.log cp2.log cp3.log      etcd's logs of an incident
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
-    return _open_window(source, **options)
-
-
-def _open_window(
-    source: GivenSource,
-    *,
-    theme: str | None,
-    screenshot: Path | None,
-    after_s: float | None,
-    size: tuple[int, int] | None,
-    reanalyzes: bool = False,
-    or_terminal: bool = False,
-    since: Instant | None = None,
-) -> int | Coroutine[Any, Any, int]:
-    """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
-
-    With `or_terminal`, the coroutine stops after `WITHOUT_TERMINAL_S` if there is neither a window nor a terminal.
-
-    Raises `CommandError`, `ResolveError` and `click.UsageError`.
-    """
+    # It returns the exit code of the window, or the coroutine that shows `source` in the terminal instead.
     if screenshot is None and (after_s is not None or size is not None):
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
@@ -169,7 +160,7 @@ def _without_display(source: GivenSource, for_s: float | None, since_ns: int | N
 
 async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: int | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
-    if _has_files(source):
+    if source.recording is not None or source.logs:
         return await _show_files_in_terminal(source)
     has_terminal = _has_terminal()
     line = ProgressLine(sys.stderr)
@@ -201,10 +192,6 @@ async def _show_files_in_terminal(source: GivenSource) -> int:
         from helios_desktop.cli.terminal.recording import show_recording_view  # noqa: PLC0415 - it needs Textual
 
         return await show_recording_view(path)
-
-
-def _has_files(source: GivenSource) -> bool:
-    return source.recording is not None or bool(source.logs)
 
 
 def _has_terminal() -> bool:

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager, contextmanager
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandResult, StopReason
-from helios_desktop.cli.live_cluster import EventCounters, Watch
+from helios_desktop.cli.live_cluster import Watch
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.cli.prompt import Prompt
 from helios_desktop.cli.terminal.app import TerminalView
@@ -29,16 +29,13 @@ async def show_terminal_view(monitor: Monitor, err: TextIO, *, is_demo: bool = F
 
     The view opens with the first status, or during an outage. So a first connection that fails is only a sentence.
     """
-    config, counters = monitor.config, EventCounters(monitor)
+    config = monitor.config
     login = config.credentials
     demo = DemoClient(config.address.http_url(""), login.username, login.password) if is_demo else None
-    remove_listener = monitor.listen(counters.count)
-    try:
-        result = await _Session(monitor, Choices(demo=demo), err).run()
-    finally:
-        remove_listener()
+    session = _Session(monitor, Choices(demo=demo), err)
+    result = await session.run()
     if result.error is None:
-        err.write(counters.summary() + "\n")
+        err.write(session.watch.counters.summary() + "\n")
     else:
         print_message(err, result.error)
     return result.code
@@ -54,7 +51,7 @@ class _Session:
         self._choices = choices
         self._err = err
         self._progress = ProgressLine(err)
-        self._watch = Watch(monitor, self._report, self._on_connected)
+        self.watch = Watch(monitor, self._report, self._on_connected)
         self._warnings = [f"Warning: {NOT_VERIFIED}"] * monitor.config.skips_verify
         self._notices = [*self._warnings]
         self._has_changed = asyncio.Event()
@@ -68,7 +65,7 @@ class _Session:
         self._progress.show(f"helios-desktop: connecting to {self._monitor.config.name}")
         showing = asyncio.create_task(self._show(), name="terminal view")
         try:
-            return await self._watch.run(None)
+            return await self.watch.run(None)
         finally:
             self._is_over = True
             self._has_changed.set()
@@ -119,7 +116,7 @@ class _Session:
                 if not view.hidden.is_set():
                     break
         finally:
-            self._watch.stop(CommandResult(reason or StopReason.FINISHED))
+            self.watch.stop(CommandResult(reason or StopReason.FINISHED))
 
 
 def is_ascii_terminal(stream: TextIO) -> bool:
