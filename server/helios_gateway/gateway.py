@@ -9,7 +9,6 @@ import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, cast
 from urllib.parse import quote
 
@@ -29,18 +28,17 @@ from helios_gateway.admission.connections import ClientLimits, Port, PortError
 from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
-from helios_gateway.http.api_documents import ApiDocuments
-from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
-from helios_gateway.http.page import PageRoutes
+from helios_gateway.http.api_documents import add_document_routes
+from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, add_health_routes
+from helios_gateway.http.page import add_page_routes
 from helios_gateway.http.recording_queue import RecordingQueue
-from helios_gateway.http.rest import AdminRoutes, LoginRoutes, RecordingRoute
+from helios_gateway.http.rest import LoginRoutes, add_admin_routes, add_recording_route
 from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
 from helios_gateway.websocket.envelopes import Envelopes
 from helios_gateway.websocket.hub import Hub
 from helios_gateway.websocket.route import SocketRoute
 
 if TYPE_CHECKING:
-    from helios_gateway.http.faults import FaultRoutes
     from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 _RETRY_AFTER_STOP_S: Final = 5.0
@@ -63,78 +61,10 @@ _COUNTED_ERRORS: Final[dict[int, tuple[RejectionReason, str]]] = {
 }
 _PORT_RETRY_S = 1.0
 CLUSTER_PREFIX: Final = "/clusters"
-_NO_HUBS: Final[Mapping[str, Hub]] = MappingProxyType({})
-_NO_PATHS: Final[Mapping[str, str]] = MappingProxyType({"": ""})
 _log = logging.getLogger(__name__)
 
 
-def create_app(
-    *,
-    node: str,
-    hub: Hub,
-    auth: AuthService,
-    access: AccessPolicy,
-    fault_routes: "FaultRoutes | None",
-    client_limits: ClientLimits,
-    health: HealthRoutes | None = None,
-    hubs: Mapping[str, Hub] = _NO_HUBS,
-    paths: Mapping[str, str] = _NO_PATHS,
-) -> web.Application:
-    """Create the HTTP application of one port.
-
-    Args:
-        node: The node for requests without `?node=`; "" for the main node.
-        hub: The hub of the default cluster, whose paths have no prefix.
-        auth: Creates and verifies the tokens.
-        access: Decides what each user and address is allowed to do.
-        fault_routes: The route for fault injection; None for a real cluster.
-        client_limits: The limits that all ports share.
-        health: The routes of the probes and of `/metrics`; None leaves them out.
-        hubs: The hubs of all named clusters, by name. Each cluster is served below `/clusters/NAME`.
-        paths: The path prefix of each cluster by name, from `Gateway.paths`, for the list of clusters.
-    """
-    app = web.Application(
-        middlewares=[
-            http_protocol.track_requests,
-            _login_errors_in_json,
-            _admission(access, health),
-            _counting(access, client_limits),
-            _errors,
-        ],
-        client_max_size=client_limits.limits.body_bytes,
-    )
-    login_routes = LoginRoutes(auth, access, client_limits)
-    recording_queue = RecordingQueue()
-
-    def add_routes(router: web.UrlDispatcher, hub: Hub) -> None:
-        login_routes.add_to(router)
-        if hub.cluster.admin is not None:
-            AdminRoutes(hub.cluster, hub.cluster.admin, auth, access, node).add_to(router)
-        RecordingRoute(hub.cluster, auth, access, recording_queue).add_to(router)
-        SocketRoute(hub, auth, access, client_limits, node).add_to(router)
-        ApiDocuments(is_simulated=hub.cluster.is_simulated).add_to(router)
-
-    add_routes(app.router, hub)
-    PageRoutes(auth, access, paths).add_to(app.router)
-    for name, named in hubs.items():
-        part = web.UrlDispatcher()
-        add_routes(part, named)
-        # aiohttp compares decoded paths, except for these two characters. `add_subapp` would encode the whole prefix.
-        prefix = f"{CLUSTER_PREFIX}/{name.replace('%', '%25').replace('/', '%2F')}"
-        for resource in part.resources():
-            resource.add_prefix(prefix)
-            app.router.register_resource(resource)
-    if health is not None:
-        health.add_to(app.router)
-    if fault_routes is not None:
-        fault_routes.add_to(app.router)
-    app.on_response_prepare.append(access.add_cors_headers)
-    app.on_response_prepare.append(_set_server_header)
-    app.on_response_prepare.append(_skip_chunks)
-    return app
-
-
-def _admission(access: AccessPolicy, health: HealthRoutes | None) -> Middleware:
+def _admission(access: AccessPolicy, health: GatewayHealth) -> Middleware:
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
         # From Python 3.12 on, aiohttp would answer all pipelined requests of one client before it serves another.
@@ -144,7 +74,7 @@ def _admission(access: AccessPolicy, health: HealthRoutes | None) -> Middleware:
             return rejection
         if request.path in PROBE_PATHS:
             return await handler(request)
-        if health is not None and health.is_draining:
+        if health.is_draining:
             response = http_protocol.retry_later(503, "The server is stopping", _RETRY_AFTER_STOP_S)
             response.force_close()
             return response
@@ -307,15 +237,8 @@ class Gateway:
         self.client_limits = ClientLimits(
             options.limits, self.metrics, options.accounts, is_proxied=options.rules.is_proxied
         )
-        self.access = AccessPolicy(options.rules, self.client_limits.rejections)
-        self._fault_routes: FaultRoutes | None = None
-        if self.cluster.is_simulated:
-            from helios_gateway.http import faults  # noqa: PLC0415 - it loads the simulation
-
-            simulated = cast("SimulatedCluster", self.cluster)
-            self._fault_routes = faults.FaultRoutes(simulated, self._auth, self.access, options.limits.body_s)
+        self.access = AccessPolicy(options.rules, self._auth, self.client_limits.rejections)
         self.health = health or GatewayHealth(clusters)
-        self._health_routes = HealthRoutes(self.health, self._auth, self.access, self.metrics, self._gauges)
         self._members_changed = asyncio.Event()
         self._nodes_without_port: set[str] = set()
         self.ports: dict[str, Port] = {}
@@ -352,10 +275,6 @@ class Gateway:
         first, *others = self._hubs
         return {first: ""} | {name: f"{CLUSTER_PREFIX}/{quote(name, safe='')}" for name in others}
 
-    def revoke_non_admins(self) -> None:
-        """End the logins of all users who are not admins, and close their sockets."""
-        self._auth.revoke_all_but_admins()
-
     async def drain(self, within_s: float) -> None:
         """Reject new clients, and ask all others to disconnect.
 
@@ -384,27 +303,52 @@ class Gateway:
 
     def _port(self, node: str, number: int) -> Port:
         if node not in self.ports:
-            options = self._options
-            app = create_app(
-                node=node,
-                hub=self.hub,
-                hubs={name: hub for name, hub in self._hubs.items() if name},
-                paths=self.paths(),
-                auth=self._auth,
-                access=self.access,
-                fault_routes=self._fault_routes,
-                client_limits=self.client_limits,
-                health=self._health_routes,
-            )
-            self.ports[node] = Port(
-                app,
-                options.host,
-                number,
-                self.client_limits.connections,
-                tls=options.tls,
-                handshake_s=options.limits.header_s,
-            )
+            options, connections = self._options, self.client_limits.connections
+            self.ports[node] = Port(self._create_app(node), options.host, number, connections, options.tls)
         return self.ports[node]
+
+    def _create_app(self, node: str) -> web.Application:
+        """Create the HTTP application of one port. `node` is for requests without `?node=`; "" for the main node."""
+        access, limits = self.access, self._options.limits
+        app = web.Application(
+            middlewares=[
+                http_protocol.track_requests,
+                _login_errors_in_json,
+                _admission(access, self.health),
+                _counting(access, self.client_limits),
+                _errors,
+            ],
+            client_max_size=limits.body_bytes,
+        )
+        login_routes = LoginRoutes(access, self.client_limits)
+        recording_queue = RecordingQueue()
+
+        def add_routes(router: web.UrlDispatcher, hub: Hub) -> None:
+            login_routes.add_to(router)
+            add_admin_routes(router, hub.cluster, access, node)
+            add_recording_route(router, hub.cluster, access, recording_queue)
+            SocketRoute(hub, access, self.client_limits, node).add_to(router)
+            add_document_routes(router, is_simulated=hub.cluster.is_simulated)
+
+        add_routes(app.router, self.hub)
+        add_page_routes(app.router, access, self.paths())
+        for name in filter(None, self._hubs):
+            part = web.UrlDispatcher()
+            add_routes(part, self._hubs[name])
+            # aiohttp compares decoded paths, except for these characters. `add_subapp` would encode the whole prefix.
+            prefix = f"{CLUSTER_PREFIX}/{name.replace('%', '%25').replace('/', '%2F')}"
+            for resource in part.resources():
+                resource.add_prefix(prefix)
+                app.router.register_resource(resource)
+        add_health_routes(app.router, self.health, access, self.metrics, self._gauges)
+        if self.cluster.is_simulated:
+            from helios_gateway.http.faults import add_fault_route  # noqa: PLC0415 - it loads the simulation
+
+            add_fault_route(app.router, cast("SimulatedCluster", self.cluster), access, limits.body_s)
+        app.on_response_prepare.append(access.add_cors_headers)
+        app.on_response_prepare.append(_set_server_header)
+        app.on_response_prepare.append(_skip_chunks)
+        return app
 
     def _on_notice(self, notice: Notice) -> None:
         if isinstance(notice, NodeStopped | NodeStarted | NodeRemoved):

@@ -7,7 +7,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -191,7 +191,7 @@ class GatewayService:
         self._gateway.access.rules = access_rules(self._config, metrics_token)
         if had_readonly_watchers and not self._config.access.readonly_may_watch:
             # The permission is checked only when a socket is opened, so open sockets must be closed.
-            self._gateway.revoke_non_admins()
+            self._gateway.access.auth.revoke_all_but_admins()
         logs.configure(self._config.log.level, self._config.log.format)
         _log.info("configuration reloaded")
         if not_reloaded:
@@ -258,13 +258,10 @@ def check_files(loaded: LoadedConfig) -> Config:
     check_config(loaded)
     _certificates(loaded.config)
     read_metrics_token(loaded.config.access.metrics_token_file)
-    file = AccountFile(_accounts_path(loaded.config))
-    try:
+    with closing(AccountFile(_accounts_path(loaded.config))) as file:
         if file.exists():
             file.load()
         check_exposure(loaded, file.path, has_accounts=bool(file))
-    finally:
-        file.close()
     return loaded.config
 
 

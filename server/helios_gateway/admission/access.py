@@ -57,41 +57,6 @@ def header_token(request: web.Request) -> str:
     return request.headers.get(hdrs.AUTHORIZATION, "").removeprefix(_BEARER)
 
 
-def require_admin(request: web.Request, auth: AuthService) -> TokenClaims:
-    """Return the claims of an admin's token.
-
-    Raises:
-        web.HTTPUnauthorized: The Authorization header has no valid token.
-        web.HTTPForbidden: The user is not an admin.
-    """
-    return authorize(request, auth, lambda claims: claims.is_admin)
-
-
-def authorize(
-    request: web.Request, auth: AuthService, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
-) -> TokenClaims:
-    """Return the claims of a REST request's token. Checks header, token and permission, in this order (wire.md §1).
-
-    Args:
-        request: The request. Only its Authorization header counts: a token in the query is ignored.
-        auth: Verifies the tokens.
-        is_allowed: Returns whether the user has the permission. By default, every user has it.
-
-    Raises:
-        web.HTTPUnauthorized: The token is missing, invalid, expired or revoked.
-        web.HTTPForbidden: `is_allowed` returned False.
-    """
-    token = header_token(request)
-    if not token:
-        raise web.HTTPUnauthorized(reason="Missing authorization")
-    claims = auth.check(token)
-    if claims is None:
-        raise web.HTTPUnauthorized(reason="Invalid token")
-    if not is_allowed(claims):
-        raise web.HTTPForbidden
-    return claims
-
-
 @dataclass(frozen=True, slots=True)
 class AccessRules:
     """The configured rules for who can send requests.
@@ -117,39 +82,59 @@ class AccessPolicy:
     """Decides which hosts, origins and users are allowed to send requests.
 
     Args:
-        rules: The rules at the start. The property `rules` can be set at any time.
+        rules: The rules at the start. The attribute `rules` can be set at any time.
+        auth: Verifies the tokens.
         rejections: Counts and logs what is rejected.
     """
 
-    def __init__(self, rules: AccessRules, rejections: RejectionLog) -> None:
+    def __init__(self, rules: AccessRules, auth: AuthService, rejections: RejectionLog) -> None:
+        self.auth = auth
         self._rejections = rejections
         self.rules = rules
 
-    @property
-    def rules(self) -> AccessRules:
-        """The current rules."""
-        return self._rules
-
-    @rules.setter
-    def rules(self, rules: AccessRules) -> None:
-        self._rules = rules
-        self._origins = frozenset(origin.rstrip("/").lower() for origin in rules.allowed_origins)
-        self._hosts = frozenset(host.lower() for host in rules.allowed_hosts)
-
     def address(self, request: web.Request) -> str:
         """Return the address or network under which a client is counted and logged (see `rate_key`)."""
-        client = _forwarded_client(request) if self._rules.is_proxied else None
+        client = _forwarded_client(request) if self.rules.is_proxied else None
         return rate_key(client or request.remote or "")
 
     def is_local(self, request: web.Request) -> bool:
         """Return whether the client runs on this machine. Behind a proxy that is unknown, so the answer is False."""
-        return not self._rules.is_proxied and is_loopback(request.remote or "")
+        return not self.rules.is_proxied and is_loopback(request.remote or "")
 
     def can_watch(self, claims: TokenClaims) -> bool:
         """Return whether the user can open the socket and read `/admin`."""
-        return claims.is_admin or self._rules.readonly_may_watch
+        return claims.is_admin or self.rules.readonly_may_watch
 
-    def authorize_metrics(self, request: web.Request, auth: AuthService) -> None:
+    def authorize(
+        self, request: web.Request, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
+    ) -> TokenClaims:
+        """Return the claims of a REST request's token.
+
+        It checks header, token and permission, in this order (wire.md §1).
+
+        Args:
+            request: The request. Only its Authorization header counts: a token in the query is ignored.
+            is_allowed: Returns whether the user has the permission. By default, every user has it.
+
+        Raises:
+            web.HTTPUnauthorized: The token is missing, invalid, expired or revoked.
+            web.HTTPForbidden: `is_allowed` returned False.
+        """
+        token = header_token(request)
+        if not token:
+            raise web.HTTPUnauthorized(reason="Missing authorization")
+        claims = self.auth.check(token)
+        if claims is None:
+            raise web.HTTPUnauthorized(reason="Invalid token")
+        if not is_allowed(claims):
+            raise web.HTTPForbidden
+        return claims
+
+    def require_admin(self, request: web.Request) -> TokenClaims:
+        """Like `authorize`, but only for admins."""
+        return self.authorize(request, lambda claims: claims.is_admin)
+
+    def authorize_metrics(self, request: web.Request) -> None:
         """Check that a request is allowed to read `/metrics`.
 
         It needs the metrics token, or the token of a user who can watch. If no metrics token is configured, a client on
@@ -159,16 +144,16 @@ class AccessPolicy:
             web.HTTPUnauthorized: A token is needed, and is missing or invalid.
             web.HTTPForbidden: The user is not allowed to watch.
         """
-        token, sent = self._rules.metrics_token, header_token(request)
+        token, sent = self.rules.metrics_token, header_token(request)
         if not ((sent.isascii() and compare_digest(sent, token)) if token else self.is_local(request)):
-            authorize(request, auth, self.can_watch)
+            self.authorize(request, self.can_watch)
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
         """Return a response that rejects the request if it came through a proxy and none is configured, otherwise None.
 
         All clients of the proxy would count as this machine, where the demo passwords and fault injection are allowed.
         """
-        if self._rules.is_proxied or not any(map(_is_proxy_header, request.headers)):
+        if self.rules.is_proxied or not any(map(_is_proxy_header, request.headers)):
             return None
         self._rejections.count_rejection("proxy", self.address(request), "a request came through a proxy")
         return http_protocol.text(
@@ -178,7 +163,7 @@ class AccessPolicy:
     def has_allowed_host(self, request: web.Request) -> bool:
         """Return whether the Host header names this gateway. After DNS rebinding, it names the attacker's site."""
         host = _host_of(f"//{request.headers.get(hdrs.HOST, '')}")
-        return is_loopback(host) or host in self._hosts
+        return is_loopback(host) or host in map(str.lower, self.rules.allowed_hosts)
 
     def reject_site(self, request: web.Request) -> web.Response | None:
         """Return a response that rejects an unknown Host (DNS rebinding) or Origin, otherwise None."""
@@ -210,7 +195,7 @@ class AccessPolicy:
         Args:
             origin: The value of the Origin header, such as "https://example.com:8443".
         """
-        if origin.lower() in self._origins:
+        if origin.lower() in (allowed.rstrip("/").lower() for allowed in self.rules.allowed_origins):
             return True
         return origin.startswith(("http://", "https://")) and is_loopback(_host_of(origin))
 

@@ -1,7 +1,6 @@
 """TCP and TLS connections: the listening ports, and the limits on new connections."""
 
 import asyncio
-import contextlib
 import errno
 import logging
 import math
@@ -11,7 +10,8 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, NamedTuple, cast
+from http import HTTPStatus
+from typing import Final, cast
 
 from aiohttp import web
 
@@ -54,10 +54,7 @@ class Connections:
     def __init__(
         self, limits: Limits, rejections: RejectionLog, now_s: Callable[[], float], *, is_proxied: bool = False
     ) -> None:
-        self._header_s = limits.header_s
-        self._response_s = limits.body_s
-        self._max_connections = limits.connections
-        self._max_per_address = limits.connections_per_address
+        self.limits = limits
         self._rejections = rejections
         self._now_s = now_s
         self._is_proxied = is_proxied
@@ -65,8 +62,7 @@ class Connections:
         self._rate_by_address: RateLimiter[str] = RateLimiter(rate, limits.keys)
         self._lingering: set[_RejectedConnection] = set()
         self._addresses: dict[HttpConnection, str] = {}
-        self._count_by_address: Counter[str] = Counter()
-        self._handshakes_by_address: Counter[str] = Counter()
+        self._count_by_address: Counter[str] = Counter()  # including TLS handshakes
         self._handshake_count = 0
 
     def __len__(self) -> int:
@@ -91,7 +87,7 @@ class Connections:
         address = rate_key(host)
         if self._check_limits(address) is not None:
             return False
-        self._handshakes_by_address[address] += 1
+        self._count_by_address[address] += 1
         self._handshake_count += 1
         return True
 
@@ -100,11 +96,8 @@ class Connections:
 
         Call this exactly once for each `begin_handshake` that returned True, with the same `host`.
         """
-        address = rate_key(host)
         self._handshake_count -= 1
-        self._handshakes_by_address[address] -= 1
-        if not self._handshakes_by_address[address]:
-            del self._handshakes_by_address[address]
+        self._release(rate_key(host))
 
     def close(self) -> None:
         """Close the rejected connections that are still open."""
@@ -117,45 +110,43 @@ class Connections:
         rejection = None if is_admitted else self._check_limits(address)
         protocol: asyncio.Protocol
         if rejection is not None:
-            protocol = _RejectedConnection(rejection.response(), self._lingering)
+            protocol = _RejectedConnection(rejection, self._lingering)
         else:
-            protocol = HttpConnection(server, self._header_s, self._response_s, self._expire, self._forget)
+            protocol = HttpConnection(server, self.limits.header_s, self.limits.body_s, self._expire, self._forget)
             self._addresses[protocol] = address
             self._count_by_address[address] += 1
         transport.set_protocol(protocol)
         protocol.connection_made(transport)
 
-    def _check_limits(self, address: str) -> "_Rejection | None":
-        """Return why a new connection from this address must be rejected, and log that.
+    def _check_limits(self, address: str) -> bytes | None:
+        """Return the response if a new connection from this address must be rejected, and log that.
 
         Otherwise count it and return None.
         """
-        if len(self) + self._handshake_count >= self._max_connections:
+        if len(self) + self._handshake_count >= self.limits.connections:
             self._rejections.count_rejection(
-                "connections", address, f"all {self._max_connections} connections are in use; others are rejected"
+                "connections", address, f"all {self.limits.connections} connections are in use; others are rejected"
             )
-            return _Rejection(
-                503, "Service Unavailable", f"All {self._max_connections} connections are in use", RETRY_WHEN_FULL_S
-            )
+            return _retry_later(503, f"All {self.limits.connections} connections are in use", RETRY_WHEN_FULL_S)
         if self._is_proxied:
             return None
-        if self._count_by_address[address] + self._handshakes_by_address[address] >= self._max_per_address:
+        if self._count_by_address[address] >= self.limits.connections_per_address:
             self._rejections.count_rejection(
                 "connections",
                 address,
-                f"the address has {self._max_per_address} open connections, which is the maximum",
+                f"the address has {self.limits.connections_per_address} open connections, which is the maximum",
             )
-            return _Rejection(
-                429, "Too Many Requests", "Too many open connections from your address", RETRY_WHEN_FULL_S
-            )
+            return _retry_later(429, "Too many open connections from your address", RETRY_WHEN_FULL_S)
         wait_s = self._rate_by_address.acquire(address, self._now_s())
         if wait_s:
             self._rejections.count_rejection("connect_rate", address, "too many new connections")
-            return _Rejection(429, "Too Many Requests", "Too many new connections", wait_s)
+            return _retry_later(429, "Too many new connections", wait_s)
         return None
 
     def _forget(self, protocol: HttpConnection) -> None:
-        address = self._addresses.pop(protocol)
+        self._release(self._addresses.pop(protocol))
+
+    def _release(self, address: str) -> None:
         self._count_by_address[address] -= 1
         if not self._count_by_address[address]:
             del self._count_by_address[address]
@@ -166,26 +157,15 @@ class Connections:
         self._rejections.count_rejection(
             "header_time",
             self._addresses[protocol],
-            f"no complete request header within {self._header_s:g} s; the connection is closed",
+            f"no complete request header within {self.limits.header_s:g} s; the connection is closed",
         )
-        protocol.transport.write(_raw_response(408, "Request Timeout", "Request timed out"))
+        protocol.transport.write(_raw_response(408, "Request timed out"))
         protocol.force_close()
 
 
-class _Rejection(NamedTuple):
-    """Why a connection is rejected, and how long the client should wait."""
-
-    status: int
-    title: str
-    message: str
-    wait_s: float
-
-    def response(self) -> bytes:
-        """Return the HTTP response."""
-        seconds = max(1, math.ceil(self.wait_s))
-        return _raw_response(
-            self.status, self.title, f"{self.message}: try again in {seconds} s", f"Retry-After: {seconds}\r\n"
-        )
+def _retry_later(status: int, message: str, wait_s: float) -> bytes:
+    seconds = max(1, math.ceil(wait_s))
+    return _raw_response(status, f"{message}: try again in {seconds} s", f"Retry-After: {seconds}\r\n")
 
 
 class _NewConnection(asyncio.Protocol):
@@ -243,10 +223,10 @@ def _host_of(transport: asyncio.BaseTransport) -> str:
     return str(peer[0]) if peer else ""
 
 
-def _raw_response(status: int, reason: str, message: str, fields: str = "") -> bytes:
+def _raw_response(status: int, message: str, fields: str = "") -> bytes:
     """Return a response like that of `http_protocol.text`, for a connection without a request."""
     return (
-        f"HTTP/1.1 {status} {reason}\r\nServer: helios-gateway\r\nConnection: close\r\n"
+        f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\nServer: helios-gateway\r\nConnection: close\r\n"
         f"Content-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"
         f"{fields}Content-Length: {len(message) + 1}\r\n\r\n{message}\n"
     ).encode()
@@ -258,23 +238,15 @@ class TlsAcceptor:
     asyncio's own server reports a connection only after its handshake, and would hold any number until then.
 
     Args:
-        connections: Applies the limits.
+        connections: Applies the limits. A handshake has the time limit of a request header.
         protocol: Creates the protocol that takes over after the handshake.
         tls: The server's context.
-        handshake_s: The time limit for a handshake.
     """
 
-    def __init__(
-        self,
-        connections: Connections,
-        protocol: Callable[[], asyncio.Protocol],
-        tls: ssl.SSLContext,
-        handshake_s: float,
-    ) -> None:
+    def __init__(self, connections: Connections, protocol: Callable[[], asyncio.Protocol], tls: ssl.SSLContext) -> None:
         self._connections = connections
         self._protocol = protocol
         self._tls = tls
-        self._handshake_s = handshake_s
         self._tasks = Tasks()
 
     async def serve(self, listener: socket.socket) -> None:
@@ -313,7 +285,7 @@ class TlsAcceptor:
                 self._protocol,
                 client,
                 ssl=self._tls,
-                ssl_handshake_timeout=self._handshake_s,
+                ssl_handshake_timeout=self._connections.limits.header_s,
                 ssl_shutdown_timeout=_TLS_SHUTDOWN_S,
             )
 
@@ -331,28 +303,19 @@ class Port:
         port: The port number. 0 selects a free port at the first `open`, and keeps it.
         connections: Applies the limits to new connections.
         tls: The server's context; None serves unencrypted HTTP.
-        handshake_s: The time limit for a TLS handshake.
 
     Attributes:
         number: The port number. After `open`, it is never 0.
     """
 
     def __init__(
-        self,
-        app: web.Application,
-        host: str,
-        port: int,
-        connections: Connections,
-        *,
-        tls: ssl.SSLContext | None = None,
-        handshake_s: float = 10.0,
+        self, app: web.Application, host: str, port: int, connections: Connections, tls: ssl.SSLContext | None
     ) -> None:
         self.host = host
         self.number = port
         self._app = app
         self._connections = connections
         self._tls = tls
-        self._handshake_s = handshake_s
         self._runner: web.AppRunner | None = None
         self._server: asyncio.Server | None = None
         self._accepting: asyncio.Task[None] | None = None
@@ -391,7 +354,7 @@ class Port:
             listener.listen(_BACKLOG)
             return
         factory = connections.factory(server, is_admitted=True)
-        handshakes = TlsAcceptor(connections, factory, self._tls, self._handshake_s)
+        handshakes = TlsAcceptor(connections, factory, self._tls)
         self._accepting = Tasks().start(handshakes.serve(listener), "accept")
 
     async def close(self) -> None:
@@ -401,7 +364,7 @@ class Port:
         runner, self._runner = self._runner, None
         if server is not None:
             # asyncio would leak a connection that it has accepted, but not yet attached to the server (gh-109564).
-            with contextlib.suppress(NotImplementedError):  # the loop of Windows has no readers
+            with suppress(NotImplementedError):  # the loop of Windows has no readers
                 asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
             try:
                 await asyncio.sleep(0)

@@ -1,7 +1,7 @@
 """The routes of the API documents: `/openapi.json` for HTTP, and `/asyncapi.json` for the WebSocket."""
 
-from collections.abc import Mapping
-from functools import cached_property
+from collections.abc import Callable
+from functools import cache
 from typing import Any, Final
 
 from aiohttp import hdrs, web
@@ -17,43 +17,26 @@ VERSION: Final = "1.0.0"
 """Version of the API, not of the program. A new major version requires changes in clients."""
 
 
-class ApiDocuments:
-    """The routes `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential.
+def add_document_routes(router: web.UrlDispatcher, *, is_simulated: bool) -> None:
+    """Add `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential."""
 
-    Args:
-        is_simulated: Whether to add `x-simulated`, which says that the cluster is a simulation.
-    """
-
-    def __init__(self, *, is_simulated: bool) -> None:
-        self._extensions = {"x-simulated": True} if is_simulated else {}
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes."""
-        router.add_get(OPENAPI_PATH, self._openapi, allow_head=False)
-        router.add_get(ASYNCAPI_PATH, self._asyncapi, allow_head=False)
-
-    async def _openapi(self, request: web.Request) -> web.StreamResponse:
+    async def openapi(request: web.Request) -> web.StreamResponse:
         """Send the document with the paths that this cluster has: a real one has none below `/admin`."""
         prefix = request.rel_url.path_safe.removesuffix(OPENAPI_PATH)
         served = {resource.canonical for resource in request.app.router.resources()}
-        document = self._openapi_document
+        document = _document(openapi_document, is_simulated=is_simulated)
         paths = {path: methods for path, methods in document["paths"].items() if prefix + path in served}
         servers = [{"url": _prefix(request, OPENAPI_PATH) or "/"}]
         return http_protocol.json({**document, "servers": servers, "paths": paths})
 
-    @cached_property
-    def _openapi_document(self) -> dict[str, Any]:
-        return _with_extensions(openapi_document(VERSION), self._extensions)
-
-    async def _asyncapi(self, request: web.Request) -> web.StreamResponse:
+    async def asyncapi(request: web.Request) -> web.StreamResponse:
         # Behind a proxy, the gateway does not know its own name, nor whether clients use TLS.
         is_secure = request.secure or request.headers.get(hdrs.X_FORWARDED_PROTO) == "https"
         servers = server_object(request.host, is_secure, _prefix(request, ASYNCAPI_PATH))
-        return http_protocol.json({**self._asyncapi_document, "servers": servers})
+        return http_protocol.json({**_document(asyncapi_document, is_simulated=is_simulated), "servers": servers})
 
-    @cached_property
-    def _asyncapi_document(self) -> dict[str, Any]:
-        return _with_extensions(asyncapi_document(VERSION), self._extensions)
+    router.add_get(OPENAPI_PATH, openapi, allow_head=False)
+    router.add_get(ASYNCAPI_PATH, asyncapi, allow_head=False)
 
 
 def _prefix(request: web.Request, path: str) -> str:
@@ -61,5 +44,9 @@ def _prefix(request: web.Request, path: str) -> str:
     return request.rel_url.raw_path.removesuffix(path)
 
 
-def _with_extensions(document: dict[str, Any], extensions: Mapping[str, Any]) -> dict[str, Any]:
-    return {**document, "info": {**document["info"], **extensions}}
+@cache
+def _document(build: Callable[[str], dict[str, Any]], *, is_simulated: bool) -> dict[str, Any]:
+    document = build(VERSION)
+    if is_simulated:
+        document["info"]["x-simulated"] = True
+    return document

@@ -7,9 +7,8 @@ import msgspec
 from aiohttp import web
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy, require_admin
+from helios_gateway.admission.access import AccessPolicy
 from helios_gateway.http.rest import FAULTS_PATH, read_body
 from helios_gateway.simulation.engine.faults import Fault, FaultError
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -21,41 +20,29 @@ _MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
 _UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
 
 
-class FaultRoutes:
-    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
+def add_fault_route(router: web.UrlDispatcher, cluster: SimulatedCluster, access: AccessPolicy, body_s: float) -> None:
+    """Add the route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
 
-    Args:
-        cluster: The simulation that gets the faults.
-        auth: Verifies the tokens.
-        access: Decides whether a client is on this machine.
-        body_s: The time limit for a request's body.
+    `body_s` is the time limit for a request's body.
     """
 
-    def __init__(self, cluster: SimulatedCluster, auth: AuthService, access: AccessPolicy, body_s: float) -> None:
-        self._cluster = cluster
-        self._auth = auth
-        self._access = access
-        self._body_s = body_s
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register `/api/demo/faults` for all HTTP methods."""
-        router.add_route("*", FAULTS_PATH, self._apply)
-
-    async def _apply(self, request: web.Request) -> web.StreamResponse:
-        require_admin(request, self._auth)
-        if not self._access.is_local(request):
+    async def apply(request: web.Request) -> web.StreamResponse:
+        access.require_admin(request)
+        if not access.is_local(request):
             return http_protocol.text(403, "Forbidden")
         http_protocol.require_method(request, "POST")
-        raw = await read_body(request, self._body_s)
+        raw = await read_body(request, body_s)
         try:
             fault: Any = _decode_fault(raw)
         except DECODE_ERRORS as error:
             return _fault_error(*_field_and_reason(str(error)))
         try:
-            await self._cluster.apply(fault)
+            await cluster.apply(fault)
         except FaultError as error:
             return _fault_error(error.field, error.reason)
         return http_protocol.json({"ok": True})
+
+    router.add_route("*", FAULTS_PATH, apply)
 
 
 def _fault_error(field: str, reason: str) -> web.Response:

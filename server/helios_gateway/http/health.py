@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import hdrs, web
 
-from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.backend import ClusterBackend
@@ -15,8 +14,6 @@ from helios_gateway.metrics.counters import Gauges, Metrics
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
-
-    from helios_gateway.metrics.prometheus import Exposition
 
 HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
@@ -79,58 +76,32 @@ class GatewayHealth:
         return "" if self.is_alive() else "The cluster is stalled"
 
 
-class HealthRoutes:
-    """The routes `/healthz`, `/readyz` and `/metrics`.
+def add_health_routes(
+    router: web.UrlDispatcher,
+    health: GatewayHealth,
+    access: AccessPolicy,
+    metrics: Metrics,
+    gauges: Callable[[], Gauges],
+) -> None:
+    """Add `/healthz`, `/readyz` and `/metrics`. `gauges` returns the current values for each scrape."""
 
-    Args:
-        health: Decides whether the gateway is ready.
-        auth: Verifies the tokens.
-        access: Decides who can read the metrics and the details of problems.
-        metrics: The counters for `/metrics`.
-        gauges: Returns the current values for `/metrics`.
-    """
-
-    def __init__(
-        self,
-        health: GatewayHealth,
-        auth: AuthService,
-        access: AccessPolicy,
-        metrics: Metrics,
-        gauges: Callable[[], Gauges],
-    ) -> None:
-        self._health = health
-        self._auth = auth
-        self._access = access
-        self._metrics = metrics
-        self._gauges = gauges
-        self._exposition: Exposition | None = None
-
-    @property
-    def is_draining(self) -> bool:
-        """Whether new clients are rejected because the gateway is stopping."""
-        return self._health.is_draining
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes."""
-        router.add_get(HEALTH_PATH, self._live)
-        router.add_get(READY_PATH, self._ready)
-        router.add_get(METRICS_PATH, self._get_metrics)
-
-    async def _live(self, _request: web.Request) -> web.StreamResponse:
+    async def live(_request: web.Request) -> web.StreamResponse:
         return http_protocol.text(200, "ok")
 
-    async def _ready(self, request: web.Request) -> web.StreamResponse:
-        claims = self._auth.check(token) if (token := header_token(request)) else None
-        is_local = self._access.is_local(request) and self._access.has_allowed_host(request)
-        has_details = is_local or (claims is not None and self._access.can_watch(claims))
-        is_ready, lines = self._health.report(request.query.getall("exclude", ()), has_details)
+    async def ready(request: web.Request) -> web.StreamResponse:
+        claims = access.auth.check(token) if (token := header_token(request)) else None
+        is_local = access.is_local(request) and access.has_allowed_host(request)
+        has_details = is_local or (claims is not None and access.can_watch(claims))
+        is_ready, lines = health.report(request.query.getall("exclude", ()), has_details)
         return http_protocol.text(200 if is_ready else 503, "\n".join(["ready", *lines] if is_ready else lines))
 
-    async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
-        self._access.authorize_metrics(request, self._auth)
-        if self._exposition is None:
-            from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
+    async def scrape(request: web.Request) -> web.StreamResponse:
+        access.authorize_metrics(request)
+        from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
 
-            self._exposition = Exposition(self._metrics, self._gauges, self._health.metrics)
-        body, content_type = self._exposition.text(request.headers.get(hdrs.ACCEPT, ""))
+        body, content_type = Exposition(metrics, gauges(), health.metrics()).text(request.headers.get(hdrs.ACCEPT, ""))
         return web.Response(body=body, headers={hdrs.CONTENT_TYPE: content_type})
+
+    router.add_get(HEALTH_PATH, live)
+    router.add_get(READY_PATH, ready)
+    router.add_get(METRICS_PATH, scrape)

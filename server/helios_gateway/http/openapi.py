@@ -182,7 +182,7 @@ class Operation:
         paths: The paths at which the operation is available.
         method: The HTTP method, in lower case.
         summary: One line about what the operation does.
-        responses: The possible types of a successful response; `(str,)` for plain text, empty to describe no body.
+        response: The type of a successful response; `str` for plain text, None to describe no body.
         body: The type of the request's JSON body; None if there is none.
         security: The accepted security schemes, in which "" stands for no token. Empty for a public operation.
         query: The description of each query parameter, by name.
@@ -194,7 +194,7 @@ class Operation:
     paths: tuple[str, ...]
     method: str
     summary: str
-    responses: tuple[Any, ...] = (str,)
+    response: Any = str
     body: Any = None
     security: tuple[str, ...] = ("bearer",)
     query: Mapping[str, str] = field(default_factory=dict)
@@ -204,7 +204,7 @@ class Operation:
 
 
 def _get(call: RestCall, summary: str, response: Any) -> Operation:
-    return Operation((call.value,), "get", summary, (response,), query=_NODE_PARAMETER, errors=_GET_ERRORS)
+    return Operation((call.value,), "get", summary, response, query=_NODE_PARAMETER, errors=_GET_ERRORS)
 
 
 OPERATIONS: Final = (
@@ -212,7 +212,7 @@ OPERATIONS: Final = (
         LOGIN_PATHS,
         "post",
         "Log in with a username and password",
-        (LoginAnswer,),
+        LoginAnswer,
         LoginRequest,
         (),
         errors=_LOGIN_ERRORS,
@@ -222,7 +222,7 @@ OPERATIONS: Final = (
         (REFRESH_PATH,),
         "post",
         "Exchange a refresh token, which can be used once, for new tokens",
-        (LoginAnswer,),
+        LoginAnswer,
         RefreshRequest,
         (),
         errors={**_BODY_ERRORS, 401: "The refresh token is unknown, used or expired"},
@@ -231,14 +231,14 @@ OPERATIONS: Final = (
         LOGOUT_PATHS,
         "post",
         "Log out: revoke the tokens of this login, and close its sockets within a second",
-        (OkResponse,),
+        OkResponse,
         errors={401: _TOKEN_ERRORS[401]},
     ),
     Operation(
         (REVOKE_PATH,),
         "post",
         "Revoke all logins of one user or of all users; requires the admin role",
-        (RevokeResponse,),
+        RevokeResponse,
         RevokeRequest,
         errors={**_TOKEN_ERRORS, **_BODY_ERRORS},
     ),
@@ -246,7 +246,7 @@ OPERATIONS: Final = (
         (SOCKET_PATH,),
         "get",
         "Open the WebSocket that /asyncapi.json describes",
-        (),
+        None,
         security=("bearer", "query"),
         query={**_NODE_PARAMETER, "since": "BOOT:SEQ of the last message received, to get the missed messages first."},
         errors={
@@ -259,13 +259,13 @@ OPERATIONS: Final = (
         status=101,
     ),
     Operation(
-        (CLUSTERS_PATH,), "get", "The clusters, with the prefix of their paths", (ClusterNames,), errors=_TOKEN_ERRORS
+        (CLUSTERS_PATH,), "get", "The clusters, with the prefix of their paths", ClusterNames, errors=_TOKEN_ERRORS
     ),
     Operation(
         (RECORDING_PATH,),
         "get",
         "What was recorded of a real cluster in a time range, as a .helios file",
-        (),
+        None,
         query={"since": "Start, in nanoseconds since the epoch.", "until": "End, at most an hour later."},
         errors={
             **_TOKEN_ERRORS,
@@ -298,8 +298,8 @@ OPERATIONS: Final = (
         security=("bearer", "metrics", ""),
         errors=_TOKEN_ERRORS,
     ),
-    Operation((OPENAPI_PATH,), "get", "This document", (dict[str, Any],), security=()),
-    Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", (dict[str, Any],), security=()),
+    Operation((OPENAPI_PATH,), "get", "This document", dict[str, Any], security=()),
+    Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", dict[str, Any], security=()),
 )
 """In the order in which a client needs them."""
 
@@ -309,7 +309,7 @@ def _fault_operation() -> Operation:
 
     summary = "Inject a fault into the simulated cluster; only from this machine"
     errors, error_types = {**_TOKEN_ERRORS, **_BODY_ERRORS}, {400: FaultErrorResponse}
-    return Operation((FAULTS_PATH,), "post", summary, (OkResponse,), Fault, errors=errors, error_types=error_types)
+    return Operation((FAULTS_PATH,), "post", summary, OkResponse, Fault, errors=errors, error_types=error_types)
 
 
 def openapi_document(version: str) -> dict[str, Any]:
@@ -342,10 +342,7 @@ def openapi_document(version: str) -> dict[str, Any]:
 
 def _types(operations: Iterable[Operation]) -> Iterable[Any]:
     for operation in operations:
-        yield from operation.responses
-        yield from operation.error_types.values()
-        if operation.body is not None:
-            yield operation.body
+        yield from filter(None, (operation.response, *operation.error_types.values(), operation.body))
 
 
 def _operation_object(path: str, operation: Operation) -> dict[str, Any]:
@@ -361,28 +358,22 @@ def _operation_object(path: str, operation: Operation) -> dict[str, Any]:
         | {str(code): _error_response(operation, code) for code in sorted(operation.errors)},
     }
     if operation.body is not None:
-        result["requestBody"] = {"required": True, "content": _json(schema_of(operation.body))}
+        result["requestBody"] = {"required": True, "content": _content(operation.body)}
     return result
 
 
 def _success_response(operation: Operation) -> dict[str, Any]:
     response: dict[str, Any] = {"description": HTTPStatus(operation.status).phrase}
-    if not operation.responses:
-        return response
-    if operation.responses == (str,):
-        return {**response, "content": {"text/plain": {"schema": {"type": "string"}}}}
-    schemas = [schema_of(kind) for kind in operation.responses]
-    return {**response, "content": _json(schemas[0] if len(schemas) == 1 else {"anyOf": schemas})}
+    return response if operation.response is None else {**response, "content": _content(operation.response)}
 
 
 def _error_response(operation: Operation, code: int) -> dict[str, Any]:
-    shape = operation.error_types.get(code)
-    content = {"text/plain": {"schema": {"type": "string"}}} if shape is None else _json(schema_of(shape))
+    content = _content(operation.error_types.get(code, str))
     response: dict[str, Any] = {"description": operation.errors[code], "content": content}
     if code == HTTPStatus.TOO_MANY_REQUESTS:
         response["headers"] = {"Retry-After": {"description": "In seconds.", "schema": {"type": "integer"}}}
     return response
 
 
-def _json(schema: Schema) -> dict[str, Any]:
-    return {"application/json": {"schema": schema}}
+def _content(kind: Any) -> dict[str, Any]:
+    return {"text/plain" if kind is str else "application/json": {"schema": schema_of(kind)}}

@@ -7,9 +7,8 @@ from typing import Final
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy, authorize
+from helios_gateway.admission.access import AccessPolicy
 from helios_gateway.http.rest import CLUSTERS_PATH
 
 PAGE_FILES: Final = {
@@ -30,31 +29,22 @@ _HEADERS: Final = {
 }
 
 
-class PageRoutes:
-    """The page, which needs no token, and the list of clusters, for users who can watch them.
+def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapping[str, str]) -> None:
+    """Add the page, which needs no token, and the list of clusters, for users who can watch them.
 
-    Args:
-        auth: Verifies the tokens.
-        access: Decides what each user and address is allowed to do.
-        paths: The path prefix of each cluster, by name. The name "" is listed as "Demo".
+    `paths` has the path prefix of each cluster, by name. The name "" is listed as "Demo".
     """
+    clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
 
-    def __init__(self, auth: AuthService, access: AccessPolicy, paths: Mapping[str, str]) -> None:
-        self._auth = auth
-        self._access = access
-        self._clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes."""
-        resources = files("helios_resources")
-        for path, (name, content_type) in PAGE_FILES.items():
-            router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
-        router.add_route("*", CLUSTERS_PATH, self._list_clusters)
-
-    async def _list_clusters(self, request: web.Request) -> web.StreamResponse:
-        authorize(request, self._auth, self._access.can_watch)
+    async def list_clusters(request: web.Request) -> web.StreamResponse:
+        access.authorize(request, access.can_watch)
         http_protocol.require_method(request, "GET")
-        return http_protocol.json({"clusters": self._clusters})
+        return http_protocol.json({"clusters": clusters})
+
+    resources = files("helios_resources")
+    for path, (name, content_type) in PAGE_FILES.items():
+        router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
+    router.add_route("*", CLUSTERS_PATH, list_clusters)
 
 
 def _file_handler(body: bytes, content_type: str) -> Handler:

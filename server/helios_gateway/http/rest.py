@@ -4,11 +4,11 @@ import asyncio
 import logging
 import os
 import re
-from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 
 import msgspec
 from aiohttp import hdrs, web
@@ -26,11 +26,10 @@ from helios_desktop.core.sources.helios.rest import (
 )
 from helios_desktop.core.sources.source import MAX_RECORDING_NS
 from helios_gateway.accounts.accounts import LoginFailure
-from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy, authorize, require_admin
+from helios_gateway.admission.access import AccessPolicy
 from helios_gateway.admission.connections import ClientLimits
-from helios_gateway.backend import AdminReads, ClusterBackend
+from helios_gateway.backend import ClusterBackend
 from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
 
 LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
@@ -62,13 +61,12 @@ class LoginRoutes:
     A logout ends only its own login; revocation is for admins.
 
     Args:
-        auth: Creates and revokes the sessions.
-        access: Finds the address of each client.
+        access: Has the sessions, and finds the address of each client.
         client_limits: The login throttle, and the time limit for a request's body.
     """
 
-    def __init__(self, auth: AuthService, access: AccessPolicy, client_limits: ClientLimits) -> None:
-        self._auth = auth
+    def __init__(self, access: AccessPolicy, client_limits: ClientLimits) -> None:
+        self._auth = access.auth
         self._access = access
         self._login_throttle = client_limits.login_throttle
         self._body_s = client_limits.limits.body_s
@@ -109,11 +107,11 @@ class LoginRoutes:
         return http_protocol.text(401, "Invalid token") if response is None else http_protocol.json(response)
 
     async def _log_out(self, request: web.Request) -> web.StreamResponse:
-        self._auth.log_out(authorize(request, self._auth).sid)
+        self._auth.log_out(self._access.authorize(request).sid)
         return http_protocol.json({"ok": True})
 
     async def _revoke(self, request: web.Request) -> web.StreamResponse:
-        claims = require_admin(request, self._auth)
+        claims = self._access.require_admin(request)
         http_protocol.require_method(request, "POST")
         match decode_as(RevokeRequest, await read_body(request, self._body_s)):
             case RevokeRequest(username=None, all=True):
@@ -155,28 +153,16 @@ async def read_body(request: web.Request, timeout_s: float) -> bytes:
         raise web.HTTPBadRequest from None
 
 
-class RecordingRoute:
-    """The route that sends a time range of a cluster's recording to users who can watch the cluster.
+def add_recording_route(
+    router: web.UrlDispatcher, cluster: ClusterBackend, access: AccessPolicy, queue: RecordingQueue
+) -> None:
+    """Add the route that sends a time range of a cluster's recording to users who can watch the cluster.
 
-    Args:
-        cluster: The cluster. If it has no recording of the range, the response is 204.
-        auth: Verifies the tokens.
-        access: Decides what each user and address is allowed to do.
-        queue: Schedules the requests. All recording routes of a port share it.
+    If nothing was recorded in the range, the response is 204. All recording routes of a port share `queue`.
     """
 
-    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, queue: RecordingQueue) -> None:
-        self._cluster = cluster
-        self._auth = auth
-        self._access = access
-        self._queue = queue
-
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the route."""
-        router.add_route("*", RECORDING_PATH, self._send)
-
-    async def _send(self, request: web.Request) -> web.StreamResponse:
-        claims = authorize(request, self._auth, self._access.can_watch)
+    async def send(request: web.Request) -> web.StreamResponse:
+        claims = access.authorize(request, access.can_watch)
         http_protocol.require_method(request, "GET")
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
@@ -184,11 +170,11 @@ class RecordingRoute:
             return http_protocol.text(400, "since and until must be nanoseconds since the epoch, at most an hour apart")
         with ExitStack() as stack:
             try:
-                stack.enter_context(self._queue.admitted(claims.username, claims.sid))
-                turn = self._queue.turn(claims.username, claims.sid, self._cluster.description)
+                stack.enter_context(queue.admitted(claims.username, claims.sid))
+                turn = queue.turn(claims.username, claims.sid, cluster.description)
                 async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
-                    write, is_awaited = self._cluster.extras.write_recording, request.transport is not None
+                    write, is_awaited = cluster.extras.write_recording, request.transport is not None
                     has_data = write is not None and is_awaited and await write(target, since_ns, until_ns)
             except QueueFullError as error:
                 return http_protocol.retry_later(503, str(error), 2.0)
@@ -196,6 +182,8 @@ class RecordingRoute:
                 _log.error("a part of the recording cannot be sent: %s", str(error) or "reading it timed out")
                 return http_protocol.text(500, "The recording cannot be read")
             return await _send_file(request, target) if has_data else web.Response(status=204)
+
+    router.add_route("*", RECORDING_PATH, send)
 
 
 async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
@@ -215,48 +203,23 @@ async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
     return response
 
 
-class AdminRoutes:
-    """The routes under `/admin` (wire.md §5).
+def add_admin_routes(router: web.UrlDispatcher, cluster: ClusterBackend, access: AccessPolicy, port_node: str) -> None:
+    """Add the routes under `/admin` (wire.md §5), if the cluster offers them.
 
-    Args:
-        cluster: Knows which nodes exist and run.
-        admin: Builds the response bodies.
-        auth: Verifies the tokens.
-        access: Decides what each user and address is allowed to do.
-        node: The node for requests without `?node=`; "" for the main node.
+    `port_node` is the node for requests without `?node=`; "" for the main node.
     """
+    if (read := cluster.admin) is None:
+        return
 
-    def __init__(
-        self, cluster: ClusterBackend, admin: AdminReads, auth: AuthService, access: AccessPolicy, node: str
-    ) -> None:
-        self._cluster = cluster
-        self._admin = admin
-        self._auth = auth
-        self._access = access
-        self._node = node
+    async def handle(call: RestCall, request: web.Request) -> web.StreamResponse:
+        access.authorize(request, access.can_watch)
+        node = request.query.get("node") or port_node or cluster.main_node()
+        if node not in cluster.members():
+            return http_protocol.text(404, f"Node not found: {node}")
+        if not cluster.is_running(node):
+            return http_protocol.text(503, f"Raft not enabled: {node} is stopped")
+        http_protocol.require_method(request, "GET")
+        return http_protocol.json(read(call, node))
 
-    def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes."""
-        reads: dict[RestCall, Callable[[str], object]] = {
-            RestCall.STATUS: self._admin.status,
-            RestCall.LATENCY: self._admin.latency,
-            RestCall.UPTIME: self._admin.uptime,
-            RestCall.UPTIME_HISTORY: self._admin.uptime_history,
-            RestCall.SNAPSHOT: self._admin.snapshot,
-            RestCall.METRICS: self._admin.metrics,
-        }
-        for call, read in reads.items():
-            router.add_route("*", call.value, self._handler(read))
-
-    def _handler(self, read: Callable[[str], object]) -> Callable[[web.Request], Any]:
-        async def handle(request: web.Request) -> web.StreamResponse:
-            authorize(request, self._auth, self._access.can_watch)
-            node = request.query.get("node") or self._node or self._cluster.main_node()
-            if node not in self._cluster.members():
-                return http_protocol.text(404, f"Node not found: {node}")
-            if not self._cluster.is_running(node):
-                return http_protocol.text(503, f"Raft not enabled: {node} is stopped")
-            http_protocol.require_method(request, "GET")
-            return http_protocol.json(read(node))
-
-        return handle
+    for call in RestCall:
+        router.add_route("*", call.value, partial(handle, call))

@@ -4,10 +4,11 @@ The first request to `/metrics` imports this module, because most gateways never
 slowly.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, get_args
 
-from prometheus_client import CollectorRegistry, ProcessCollector
+from prometheus_client import PROCESS_COLLECTOR
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
@@ -15,20 +16,19 @@ from prometheus_client.registry import Collector
 from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
 
 
-class Exposition:
-    """Builds the response body of `/metrics`.
+@dataclass
+class Exposition(Collector):
+    """The response to one request for `/metrics`.
 
-    Args:
+    Attributes:
         metrics: The gateway's counters.
-        gauges: Returns the current values for each scrape.
-        further: Returns additional metric families for each scrape, such as the verdicts about clusters.
+        gauges: The current values.
+        further: Additional metric families, such as the verdicts about clusters.
     """
 
-    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges], further: Callable[[], Iterable[Metric]]) -> None:
-        self._registry = CollectorRegistry(auto_describe=False)
-        self._registry.register(_GatewayCollector(metrics, gauges, further))
-        # Memory, CPU time and open files, if the system provides them.
-        ProcessCollector(registry=self._registry)
+    metrics: Metrics
+    gauges: Gauges
+    further: Iterable[Metric]
 
     def text(self, accept: str) -> tuple[bytes, str]:
         """Return the metrics and their media type, in the format that the Accept header prefers."""
@@ -37,27 +37,21 @@ class Exposition:
         except (TypeError, ValueError):
             # prometheus-client raises on an invalid version in the header, and anyone can send one.
             encode, content_type = choose_encoder("")
-        return encode(self._registry), content_type
-
-
-class _GatewayCollector(Collector):
-    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges], further: Callable[[], Iterable[Metric]]) -> None:
-        self._metrics = metrics
-        self._gauges = gauges
-        self._further = further
+        return encode(self), content_type
 
     def collect(self) -> Iterator[Metric]:
-        """Create the metric families. prometheus-client expects new ones for each scrape."""
+        """Yield all metric families."""
         yield from self._counters()
-        gauges = self._gauges()
+        gauges = self.gauges
         yield _gauge("ready", "1 if /readyz returns 200", gauges.is_ready)
         yield _gauge("connections", "Open connections of any kind", gauges.connections)
         yield _gauge_by_label("sockets", "Open sockets, by the node that they watch", "node", gauges.sockets)
         yield _gauge_by_label("node_running", "1 if the simulated node is running", "node", gauges.running)
-        yield from self._further()
+        yield from self.further
+        yield from PROCESS_COLLECTOR.collect()  # memory, CPU time and open files, if the system provides them
 
     def _counters(self) -> Iterator[Metric]:
-        metrics = self._metrics
+        metrics = self.metrics
         yield _counter_by_label("logins", "Login attempts, by outcome", "outcome", metrics.logins, LoginOutcome)
         yield _counter_by_label(
             "refused", "Rejected connections and requests, by reason", "reason", metrics.refused, RejectionReason

@@ -5,7 +5,9 @@ Durations are in simulated time, points in time are converted to the wall clock.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Final
+from typing import Any, Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
     Latency,
@@ -15,6 +17,11 @@ from helios_desktop.core.model.messages import (
     SnapshotStatistics,
     Stats,
     Status,
+    StatusIndices,
+    StatusLeader,
+    StatusNode,
+    StatusPeer,
+    StatusPeerLatency,
     Uptime,
     UptimeEvent,
     UptimeHistory,
@@ -27,11 +34,13 @@ from helios_desktop.core.model.timestamps import (
     format_duration,
     format_timestamp,
 )
+from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.simulation.engine.history import rpc_record
 from helios_gateway.simulation.engine.reports import (
     MetricView,
     NodeView,
     PeerRecord,
+    PeerView,
     RpcRecord,
     SnapshotRecord,
     UptimeRecord,
@@ -42,6 +51,24 @@ HEALTHY_FOR_S: Final = 30.0
 
 WallNs = Callable[[float], EpochNs]
 """Converts simulated seconds to wall-clock time."""
+
+
+def admin_body(call: RestCall, view: NodeView, now_s: float, wall_ns: WallNs) -> Any:
+    """Return a node's response to a REST call, in the format of the Go gateway (wire.md §3.1, §3.5 and §5)."""
+    match call:
+        case RestCall.STATUS:
+            return _rest_status(view, now_s, wall_ns)
+        case RestCall.LATENCY:
+            return _rest_latency(view, now_s, wall_ns)
+        case RestCall.UPTIME:
+            return uptime_statistics(view.uptime, now_s)
+        case RestCall.UPTIME_HISTORY:
+            return uptime_history(view.id, view.uptime, now_s, wall_ns)
+        case RestCall.SNAPSHOT:
+            return snapshot_statistics(view.snapshots, now_s)
+        case RestCall.METRICS:
+            return metrics_table(view.metrics)
+
 
 # Status
 
@@ -59,6 +86,52 @@ def status(view: NodeView) -> Status:
     )
 
 
+def _rest_status(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, Any]:
+    """Return the nested status of the Go gateway. Unlike there, followers name their leader."""
+    addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
+    return {
+        "node": StatusNode(view.id, view.role, view.term),
+        "leader": StatusLeader(view.leader, addresses.get(view.leader, ""), view.role == "Leader"),
+        "indices": StatusIndices(view.last_log_index, view.last_log_term, view.commit_index, view.last_applied),
+        "peers": [_status_peer(peer, view.latency.get(peer.id), now_s, wall_ns) for peer in view.peers],
+        "uptime": uptime(view.uptime, now_s).current_uptime,
+        "uptime_stats": uptime_statistics(view.uptime, now_s),
+        "snapshot": replace(snapshot_statistics(view.snapshots, now_s), last_creation_time_ms=None),
+        "custom_metrics": metrics_table(view.metrics),
+    }
+
+
+def _status_peer(peer: PeerView, record: PeerRecord | None, now_s: float, wall_ns: WallNs) -> StatusPeer:
+    return StatusPeer(
+        id=peer.id,
+        address=peer.address,
+        match_index=peer.match_index or None,
+        next_index=peer.next_index or None,
+        latency=None if record is None else _status_peer_latency(record, now_s, wall_ns),
+    )
+
+
+def _status_peer_latency(record: PeerRecord, now_s: float, wall_ns: WallNs) -> StatusPeerLatency:
+    stats = full_stats(record.aggregated)
+    contact_s = record.last_contact_s
+    return StatusPeerLatency(
+        avg_latency_ms=stats.avg_value_ms,
+        min_latency_ms=stats.min_value_ms,
+        max_latency_ms=stats.max_value_ms,
+        p50_latency_ms=stats.p50_value_ms,
+        p90_latency_ms=stats.p90_value_ms,
+        p99_latency_ms=stats.p99_value_ms,
+        last_latency_ms=stats.last_value_ms,
+        sample_count=stats.count,
+        error_count=record.aggregated.error_count,
+        error_rate=error_rate(record.aggregated),
+        last_contact_unix=ZERO_TIME_S if contact_s is None else wall_ns(contact_s) // NS,
+        reachable=record.reachable,
+        connection_healthy=is_healthy(record, now_s),
+        consecutive_errors=record.consecutive_errors,
+    )
+
+
 # Latency
 
 
@@ -72,6 +145,16 @@ def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
     """
     aggregated = latency_by_rpc(view.latency.values())
     return Latency(aggregated=aggregated, peers=peer_table(view, now_s, wall_ns)) if aggregated else None
+
+
+def _rest_latency(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, Any]:
+    healthy = sum(is_healthy(record, now_s) for record in view.latency.values())
+    total = len(view.latency)
+    return {
+        "aggregated": full_stats(combined(record.aggregated for record in view.latency.values())),
+        "health_summary": {"healthy": healthy, "total": total, "unhealthy": total - healthy},
+        "peers": peer_table(view, now_s, wall_ns),
+    }
 
 
 def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
@@ -155,15 +238,7 @@ def full_stats(record: RpcRecord) -> Stats:
 
 
 def _short_stats(record: RpcRecord) -> Stats:
-    return Stats(
-        count=record.count,
-        avg_value_ms=_ms(record.avg_ms),
-        min_value_ms=_ms(record.min_ms),
-        max_value_ms=_ms(record.max_ms),
-        p50_value_ms=_ms(record.p50_ms),
-        p90_value_ms=_ms(record.p90_ms),
-        p99_value_ms=_ms(record.p99_ms),
-    )
+    return replace(full_stats(record), last_value_ms=None, error_count=None)
 
 
 def _ms(value: float) -> float:

@@ -4,33 +4,22 @@ import asyncio
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
-from typing import Final, assert_never
-
-from msgspec.structs import replace
+from typing import Any, Final, assert_never
 
 from helios_desktop.core.model.messages import (
     Latency,
-    MetricsTable,
     PeerChange,
     ServerError,
     Snapshot,
-    SnapshotStatistics,
     StateChange,
     Status,
-    StatusIndices,
-    StatusLeader,
-    StatusNode,
-    StatusPeer,
-    StatusPeerLatency,
     Uptime,
-    UptimeHistory,
-    UptimeStatistics,
 )
-from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S, EpochNs
+from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.backend import (
     NO_STATUS,
     Extras,
-    JsonObject,
     NodeEvent,
     NodeRemoved,
     NodeStarted,
@@ -44,8 +33,6 @@ from helios_gateway.simulation.engine.reports import (
     MetricsChanged,
     NodeView,
     PeerChanged,
-    PeerRecord,
-    PeerView,
     SimulationEvent,
     SnapshotTaken,
     Started,
@@ -53,7 +40,6 @@ from helios_gateway.simulation.engine.reports import (
     Stopped,
 )
 from helios_gateway.simulation.engine.simulation import Simulation
-from helios_gateway.simulation.response_bodies import WallNs
 
 TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
@@ -134,104 +120,6 @@ class SimulationClock:
         return from_ns + round(fraction * (to_ns - from_ns))
 
 
-class SimulatedAdmin:
-    """Implements `AdminReads` for a simulation.
-
-    Args:
-        view: Returns the state of the node with the given name.
-        now_s: Returns the simulated time.
-        wall_ns: Converts simulated seconds to wall-clock time.
-    """
-
-    def __init__(self, view: Callable[[str], NodeView], now_s: Callable[[], float], wall_ns: WallNs) -> None:
-        self._view = view
-        self._now_s = now_s
-        self._wall_ns = wall_ns
-
-    def status(self, node: str) -> JsonObject:
-        """Return the REST status of the member named `node`. Unlike in the Go gateway, followers name their leader.
-
-        The keys are `node`, `leader`, `indices`, `peers`, `uptime`, `uptime_stats`, `snapshot` and `custom_metrics`.
-        """
-        view = self._view(node)
-        now_s = self._now_s()
-        addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
-        return {
-            "node": StatusNode(view.id, view.role, view.term),
-            "leader": StatusLeader(view.leader, addresses.get(view.leader, ""), view.role == "Leader"),
-            "indices": StatusIndices(view.last_log_index, view.last_log_term, view.commit_index, view.last_applied),
-            "peers": [self._status_peer(peer, view.latency.get(peer.id), now_s) for peer in view.peers],
-            "uptime": response_bodies.uptime(view.uptime, now_s).current_uptime,
-            "uptime_stats": self.uptime(node),
-            "snapshot": replace(self.snapshot(node), last_creation_time_ms=None),  # as in the Go gateway
-            "custom_metrics": self.metrics(node),
-        }
-
-    def latency(self, node: str) -> JsonObject:
-        """Return the RPC latency that the running member named `node` has measured.
-
-        Returns:
-            An object with `aggregated` (statistics over all peers), `health_summary` (the peer counts `healthy`,
-            `unhealthy` and `total`) and `peers` (the latency by peer name).
-        """
-        view = self._view(node)
-        now_s = self._now_s()
-        healthy = sum(response_bodies.is_healthy(record, now_s) for record in view.latency.values())
-        total = len(view.latency)
-        return {
-            "aggregated": response_bodies.full_stats(
-                response_bodies.combined(record.aggregated for record in view.latency.values())
-            ),
-            "health_summary": {"healthy": healthy, "total": total, "unhealthy": total - healthy},
-            "peers": response_bodies.peer_table(view, now_s, self._wall_ns),
-        }
-
-    def uptime(self, node: str) -> UptimeStatistics:
-        """Return the uptime statistics of the member named `node`."""
-        return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s())
-
-    def uptime_history(self, node: str) -> UptimeHistory:
-        """Return the named node's latest starts, stops and leadership changes, oldest first, and its uptime."""
-        return response_bodies.uptime_history(node, self._view(node).uptime, self._now_s(), self._wall_ns)
-
-    def snapshot(self, node: str) -> SnapshotStatistics:
-        """Return the facts about the latest snapshot of the member named `node`."""
-        return response_bodies.snapshot_statistics(self._view(node).snapshots, self._now_s())
-
-    def metrics(self, node: str) -> MetricsTable:
-        """Return all custom metrics of the member named `node`."""
-        return response_bodies.metrics_table(self._view(node).metrics)
-
-    def _status_peer(self, peer: PeerView, record: PeerRecord | None, now_s: float) -> StatusPeer:
-        return StatusPeer(
-            id=peer.id,
-            address=peer.address,
-            match_index=peer.match_index or None,
-            next_index=peer.next_index or None,
-            latency=None if record is None else self._status_peer_latency(record, now_s),
-        )
-
-    def _status_peer_latency(self, record: PeerRecord, now_s: float) -> StatusPeerLatency:
-        stats = response_bodies.full_stats(record.aggregated)
-        contact_s = record.last_contact_s
-        return StatusPeerLatency(
-            avg_latency_ms=stats.avg_value_ms,
-            min_latency_ms=stats.min_value_ms,
-            max_latency_ms=stats.max_value_ms,
-            p50_latency_ms=stats.p50_value_ms,
-            p90_latency_ms=stats.p90_value_ms,
-            p99_latency_ms=stats.p99_value_ms,
-            last_latency_ms=stats.last_value_ms,
-            sample_count=stats.count,
-            error_count=record.aggregated.error_count,
-            error_rate=response_bodies.error_rate(record.aggregated),
-            last_contact_unix=ZERO_TIME_S if contact_s is None else self._wall_ns(contact_s) // NS,
-            reachable=record.reachable,
-            connection_healthy=response_bodies.is_healthy(record, now_s),
-            consecutive_errors=record.consecutive_errors,
-        )
-
-
 class SimulatedCluster:
     """Implements `ClusterBackend` with a simulation, which advances while `run` is running.
 
@@ -271,7 +159,6 @@ class SimulatedCluster:
         self._listeners: list[Callable[[Notice], None]] = []
         self._members = simulation.members()
         self._views: dict[str, NodeView] = {}
-        self.admin = SimulatedAdmin(self._view, lambda: simulation.now_s, self._clock.wall_ns)
 
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not."""
@@ -300,6 +187,10 @@ class SimulatedCluster:
     def uptime(self, node: str) -> Uptime:
         """Return the `data` of an `uptime` message for the member named `node`."""
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
+
+    def admin(self, call: RestCall, node: str) -> Any:
+        """Return the body of the response of `node` to a call below `/admin/cluster`."""
+        return response_bodies.admin_body(call, self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     async def run(self) -> None:
         """Advance the simulation in real time until cancelled."""

@@ -22,7 +22,7 @@ from helios_desktop.core.sources.helios import CHECK_PLAN, client
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from helios_gateway.http.rest import AdminRoutes
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support import guide_server
 from tests.support.trust import trusting
 from tests.tools.go_gateway.answers import StubResponse, failure, success
@@ -118,7 +118,7 @@ async def test_own_gateway_is_recognised() -> None:
 
 
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(AdminRoutes, "add_to", lambda *_: None)  # as in front of a real cluster
+    monkeypatch.setattr(SimulatedCluster, "admin", None)  # as in front of a real cluster
     async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
     assert outcomes(results) == ".s......"

@@ -248,7 +248,7 @@ def test_forwarded_address_is_ignored_without_a_proxy() -> None:
     transport.get_extra_info = {"peername": ("198.51.100.7", 4711)}.get
     claimed = {"Host": "localhost", "X-Forwarded-For": "192.0.2.1"}
     request = make_mocked_request("GET", "/", headers=claimed, transport=transport)
-    sites = AccessPolicy(AccessRules(), RejectionLog(Metrics(), lambda: 0.0))
+    sites = AccessPolicy(AccessRules(), Mock(), RejectionLog(Metrics(), lambda: 0.0))
     assert sites.address(request) == "198.51.100.7"
     assert sites.reject_proxy(request) is not None
 

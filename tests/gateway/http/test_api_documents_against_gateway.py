@@ -9,16 +9,16 @@ from typing import Any, Final, NamedTuple
 
 import aiohttp
 import pytest
-from aiohttp import web
 from hypothesis import given
 from hypothesis import strategies as st
 from jsonschema import Draft7Validator, Draft202012Validator
 
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.gateway import Gateway, GatewayOptions, create_app
+from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.http.openapi import ASYNCAPI_PATH, OPENAPI_PATH, OPERATIONS
 from helios_gateway.http.page import PAGE_FILES
 from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
@@ -78,15 +78,7 @@ class Seen:
 def seen() -> Seen:
     """One run for all tests of this module: a cluster in which everything happens."""
     seen = Seen()
-
-    def recording(**parts: Any) -> web.Application:
-        app = create_app(**parts)
-        seen.paths = {resource.canonical for resource in app.router.resources()} - {*PAGE_FILES}
-        return app
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("helios_gateway.gateway.create_app", recording)
-        asyncio.run(_look(seen))
+    asyncio.run(_look(seen))
     return seen
 
 
@@ -95,6 +87,7 @@ async def _look(seen: Seen) -> None:
     limits = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=limits))
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports["node1"].url) as http, asyncio.timeout(60):
+        seen.paths = {resource.canonical for resource in gateway.ports["node1"]._app.router.resources()} - {*PAGE_FILES}
         seen.host = gateway.ports["node1"].url.removeprefix("http://")
         seen.openapi = await seen.call(http, "get", OPENAPI_PATH)
         seen.asyncapi = await seen.call(http, "get", ASYNCAPI_PATH)
@@ -143,7 +136,7 @@ async def _reading(
 
 
 async def _read_all(http: aiohttp.ClientSession, seen: Seen, cluster: SimulatedCluster) -> None:
-    peer = next(node for node in cluster.members() if cluster.admin.status(node)["node"].state == "Leader")
+    peer = next(node for node in cluster.members() if cluster.admin(RestCall.STATUS, node)["node"].state == "Leader")
     reads = [path for call in OPERATIONS if call.method == "get" and call.status == 200 for path in call.paths]
     for url in [*reads, f"/admin/cluster/latency?node={peer}"]:
         await seen.call(http, "get", url)

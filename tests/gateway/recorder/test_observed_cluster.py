@@ -43,7 +43,7 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RestCall
 from helios_desktop.core.sources.net.address import short_name
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -162,7 +162,7 @@ async def test_errors_of_a_node_are_passed_on(observed: Observed) -> None:
 @pytest.mark.parametrize("seed", range(8))
 async def test_demo_server_starts_with_node1_as_leader_and_has_no_empty_latency(seed: int) -> None:
     cluster = simulate(ClusterSettings(seed=seed))
-    assert cluster.admin.status("node1")["node"].state == "Leader"
+    assert cluster.admin(RestCall.STATUS, "node1")["node"].state == "Leader"
     assert [node for node in cluster.members() if cluster.latency(node)] == ["node1"]
 
 

@@ -38,7 +38,7 @@ DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEA
 
 def exposition(readiness: ClusterReadiness, name: str = "orders") -> str:
     gauges = Gauges({"a": 1}, 1, {}, is_ready=True)
-    return Exposition(Metrics(), lambda: gauges, lambda: verdict_metrics({name: readiness})).text("")[0].decode()
+    return Exposition(Metrics(), gauges, verdict_metrics({name: readiness})).text("")[0].decode()
 
 
 def samples(readiness: ClusterReadiness) -> list[Any]:

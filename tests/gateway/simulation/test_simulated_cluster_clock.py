@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.simulation.engine.faults import AdvanceTime, Pause, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster, SimulationClock
@@ -61,7 +62,7 @@ async def test_events_of_a_long_step_have_the_time_at_which_it_was_computed() ->
     await cluster.apply(Pause())
     now_ns += 60 * S
     await cluster.apply(AdvanceTime(1_500.0))
-    histories = [cluster.admin.uptime_history(node) for node in cluster.members() if cluster.is_running(node)]
+    histories = [cluster.admin(RestCall.UPTIME_HISTORY, node) for node in cluster.members() if cluster.is_running(node)]
     times_s = {(event.at_ns or 0) // S for history in histories for event in history.events}
     assert {time_s for time_s in times_s if time_s > start_s} == {now_ns // S}
     assert min(times_s) > start_s - 10
@@ -83,7 +84,7 @@ async def test_past_events_keep_their_time_when_the_wall_clock_jumps(jump_s: int
             cluster._advance(0.02)
 
     def stopped_at() -> str:
-        return cluster.admin.uptime_history("node3").events[-1].timestamp
+        return str(cluster.admin(RestCall.UPTIME_HISTORY, "node3").events[-1].timestamp)
 
     run_5_seconds()
     await cluster.apply(Stop("node3"))

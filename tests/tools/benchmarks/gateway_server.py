@@ -16,17 +16,10 @@ from aiohttp import web
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
-from helios_gateway.accounts.auth import AuthService
-from helios_gateway.admission.access import AccessPolicy, AccessRules
-from helios_gateway.admission.connections import ClientLimits, Port
-from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, Notice
-from helios_gateway.gateway import create_app
-from helios_gateway.metrics.counters import Metrics
+from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_gateway.websocket.envelopes import Envelopes
-from helios_gateway.websocket.hub import Hub
 
 PASSWORD = "bench"
 CHANGE = PeerChange("node4", "added", "localhost:8004")
@@ -47,24 +40,11 @@ class BurstCluster(SimulatedCluster):
 
 async def serve_gateway() -> tuple[str, Publish]:
     """Our hub and socket, without periodic messages. A slow reader is never given up."""
-    limits = Limits()
     cluster = BurstCluster(Simulation(seed=1, is_calm=True), now_ns=time.time_ns)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
-    authority = AuthService(accounts, now_s=time.time)
-    metrics = Metrics()
-    hub = Hub(cluster, authority, Envelopes("bench", time.time_ns), limits, metrics)
-    bounds = ClientLimits(limits, metrics, accounts)
-    app = create_app(
-        node="node1",
-        hub=hub,
-        auth=authority,
-        access=AccessPolicy(AccessRules(), bounds.rejections),
-        fault_routes=None,
-        client_limits=bounds,
-    )
-    port = Port(app, "127.0.0.1", 0, bounds.connections)
-    await port.open()
-    return port.url, cluster.publish
+    gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0))
+    await gateway._open_ports()  # `serving` would also start the periodic tasks
+    return gateway.ports["node1"].url, cluster.publish
 
 
 async def serve_send_str() -> tuple[str, Publish]:

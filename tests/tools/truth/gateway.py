@@ -19,7 +19,6 @@ from helios_gateway.backend import NO_STATUS
 from helios_gateway.simulation import response_bodies
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.reports import NodeView
-from helios_gateway.simulation.simulated_cluster import SimulatedAdmin
 from helios_gateway.websocket.envelopes import EncodedMessage, Envelopes
 from helios_gateway.websocket.fanout import ReplayBuffer
 from tests.gateway.simulation.engine.go_gateway import as_go_gateway
@@ -91,7 +90,6 @@ class Gateway:
         self._dialect = dialect
         self._is_go = is_go = dialect == "go"
         self._no_status = ServerError(NO_STATUS.error) if dialect == "guide" else NO_STATUS
-        self._admin = SimulatedAdmin(self._view, lambda: self._queue.now, self._wall_ns)
         self._sockets: list[Socket] = []
         self._backlog: list[Handler] = []
         self._runs = 0
@@ -188,22 +186,7 @@ class Gateway:
             return HTTPStatus.NOT_FOUND, "Not found"
         if not self._has_status:
             return HTTPStatus.INTERNAL_SERVER_ERROR, "Failed to get status"
-        admin, node = self._admin, self.node
-        body: Any
-        match call:
-            case RestCall.STATUS:
-                body = admin.status(node)
-            case RestCall.LATENCY:
-                body = admin.latency(node)
-            case RestCall.UPTIME:
-                body = admin.uptime(node)
-            case RestCall.UPTIME_HISTORY:
-                body = admin.uptime_history(node)
-            case RestCall.SNAPSHOT:
-                body = admin.snapshot(node)
-            case RestCall.METRICS:
-                body = admin.metrics(node)
-        return HTTPStatus.OK, encode(body).decode()
+        return HTTPStatus.OK, encode(self._admin(call)).decode()
 
     # Messages
 
@@ -235,8 +218,11 @@ class Gateway:
     def _can_send(self) -> bool:
         return bool(self._sockets) and self.is_listening and not self.is_frozen
 
+    def _admin(self, call: RestCall) -> Any:
+        return response_bodies.admin_body(call, self._view(self.node), self._queue.now, self._wall_ns)
+
     def _status(self) -> Any:
-        return self._admin.status(self.node) if self._is_go else response_bodies.status(self._view(self.node))
+        return self._admin(RestCall.STATUS) if self._is_go else response_bodies.status(self._view(self.node))
 
     def _view(self, node: str) -> NodeView:
         view = self._cluster.servers[node].view()

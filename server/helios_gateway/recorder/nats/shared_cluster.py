@@ -172,7 +172,7 @@ class SharedCluster(ObservedCluster):
 
         Call this only while no monitor runs. The journal is kept.
         """
-        self._monitor, self._state, self._last_tick_s = None, ClusterState(), math.inf
+        self._monitor, self._state, self.last_tick_s = None, ClusterState(), math.inf
         self._members, self._running = (), frozenset()
         self._notify(Watching(is_watched=False))
 
