@@ -10,12 +10,12 @@ from helios_desktop.core.model import report
 from helios_desktop.core.model.event_types import MESSAGE_TYPES, types_of
 from helios_desktop.core.model.messages import Body, Malformed, Unknown
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.codec import _REST_BODIES
+from helios_desktop.core.sources.helios.codec import REST_BODIES
 from helios_desktop.core.sources.registry import SOURCES
 
 
 def test_each_message_body_can_be_decoded() -> None:
-    assert set(_REST_BODIES.values()) == set(Body.__subclasses__()) - {Unknown, Malformed}
+    assert set(REST_BODIES.values()) == set(Body.__subclasses__()) - {Unknown, Malformed}
 
 
 def test_each_topic_belongs_to_one_message_type() -> None:

@@ -132,13 +132,7 @@ class GatewayClient:
         self._is_blocked = False
         trace = aiohttp.TraceConfig()
         trace.on_request_headers_sent.append(self._on_headers_sent)
-        self._http = HttpClient(
-            endpoint,
-            reuses_connections=False,  # an idle connection may be dead
-            keeps_cookies=True,
-            middlewares=(self._raise_for_status,),
-            traces=(trace,),
-        )
+        self._http = HttpClient(endpoint, self._raise_for_status, trace)
         self.redactor = self._http.redactor
 
     async def close(self) -> None:

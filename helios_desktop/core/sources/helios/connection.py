@@ -37,11 +37,11 @@ from helios_desktop.core.sources.helios.rest import BODY_TYPES, LoginAnswer, Res
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, PollScheduler, ScheduledCall, SocketLiveness
 from helios_desktop.core.sources.net.failures import (
+    MAY_BE_PROXY,
     TOKEN_REJECTED,
     TOO_MANY_REQUESTS,
     Failure,
     diagnose_socket_failure,
-    may_be_proxy,
 )
 from helios_desktop.core.sources.net.retry import (
     MAX_LOGIN_RETRY_S,
@@ -349,7 +349,7 @@ class Connection:
                 self._enter_connecting(Cause.NONE)
         elif self.phase is Phase.POLLING:
             self._socket_retry_ns = now_ns + _ns(SOCKET_RETRY_S)
-        elif socket.opened_ns is None and may_be_proxy(failure.cause) and self._tokens.token:
+        elif socket.opened_ns is None and failure.cause in MAY_BE_PROXY and self._tokens.token:
             self._socket_failure = failure
         elif socket.resumed_ns is not None and not needs_user(failure.cause, has_worked=True):
             self._handle_failure(Failure(Cause.SLEPT, failure.detail), now_ns)

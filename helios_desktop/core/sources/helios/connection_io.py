@@ -5,10 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import quote
 
-import msgspec
-from msgspec import Struct
-
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.json_codec import decode_as
 from helios_desktop.core.model.observation import ConnectionChange
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE, LoginAnswer, RestCall
@@ -35,25 +32,17 @@ class ResumeCursor:
         return f"{self.boot}:{self.seq}"
 
 
-class _NumberedMessage(Struct, frozen=True, gc=False):
-    boot: str
-    seq: int
-
-
-_decode_numbers: Final = msgspec.json.Decoder(_NumberedMessage).decode
-
-
 def parse_resume_cursor(text: str) -> ResumeCursor | None:
     """Return the cursor from the `boot` and `seq` of a message's JSON text.
 
     The result is None if they are invalid or missing, as in messages of the Go gateway.
     """
-    try:
-        message = _decode_numbers(text)
-    except DECODE_ERRORS:
-        return None
-    is_valid = _BOOT.fullmatch(message.boot) is not None and 0 < message.seq < _MAX_SEQ
-    return ResumeCursor(message.boot, message.seq) if is_valid else None
+    cursor = decode_as(ResumeCursor, text)
+    return (
+        cursor
+        if isinstance(cursor, ResumeCursor) and _BOOT.fullmatch(cursor.boot) and 0 < cursor.seq < _MAX_SEQ
+        else None
+    )
 
 
 # Inputs

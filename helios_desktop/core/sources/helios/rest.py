@@ -4,7 +4,6 @@ No `__repr__` here contains a secret.
 """
 
 import base64
-import binascii
 from collections.abc import Iterable
 from enum import StrEnum
 from typing import Final
@@ -14,15 +13,8 @@ import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import (
-    Body,
-    CustomMetrics,
-    Latency,
-    Snapshot,
-    Status,
-    Uptime,
-    UptimeHistory,
-)
+from helios_desktop.core.model.messages import Body
+from helios_desktop.core.sources.helios.codec import REST_BODIES
 from helios_desktop.core.sources.net.address import Address
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
@@ -88,7 +80,7 @@ def token_expiry_s(token: str) -> float | None:
     try:
         payload = base64.urlsafe_b64decode(parts[1] + "=" * (-len(parts[1]) % 4))
         return msgspec.json.decode(payload, type=_TokenClaims).exp
-    except (binascii.Error, ValueError, *DECODE_ERRORS):
+    except (ValueError, *DECODE_ERRORS):
         return None
 
 
@@ -144,14 +136,7 @@ def login_paths(first: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(path for path in (first, *LOGIN_PATHS) if path))
 
 
-_CALLS: Final[dict[type[Body], RestCall]] = {
-    Status: RestCall.STATUS,
-    Latency: RestCall.LATENCY,
-    Uptime: RestCall.UPTIME,
-    UptimeHistory: RestCall.UPTIME_HISTORY,
-    Snapshot: RestCall.SNAPSHOT,
-    CustomMetrics: RestCall.METRICS,
-}
+_CALLS: Final = {REST_BODIES[BODY_TYPES[call.source]]: call for call in RestCall}
 
 
 def calls_for(messages: Iterable[type[Body]]) -> frozenset[RestCall]:

@@ -151,28 +151,20 @@ class LiveSocket:
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
-        error = last.data if last.type is aiohttp.WSMsgType.ERROR else None
-        if isinstance(error, aiohttp.WebSocketError) and error.code == aiohttp.WSCloseCode.MESSAGE_TOO_BIG:
+        if last.type is aiohttp.WSMsgType.CLOSE:
+            text = f"close code {last.data}" + (f": {last.extra}" if last.extra else "")
+            return Failure(_CAUSES.get(last.data, Cause.SERVER_CLOSED), detail_of(text))
+        if last.type is not aiohttp.WSMsgType.ERROR:
+            return Failure(Cause.SERVER_CLOSED, f"closed without a reason (code {self.ws.close_code})")
+        if isinstance(last.data, aiohttp.WebSocketError) and last.data.code == aiohttp.WSCloseCode.MESSAGE_TOO_BIG:
             return Failure(Cause.MESSAGE_TOO_BIG, TOO_BIG)
-        code: int = last.data if last.type is aiohttp.WSMsgType.CLOSE else 0
-        return Failure(_CAUSES.get(code, Cause.SERVER_CLOSED), _close_text(self.ws, last))
+        return Failure(Cause.SERVER_CLOSED, detail_of(f"invalid message: {last.data}"))
 
 
 async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
     with contextlib.suppress(aiohttp.ClientError, OSError):
         async with asyncio.timeout(2 * CLOSE_TIMEOUT_S):
             await ws.close()
-
-
-def _close_text(ws: aiohttp.ClientWebSocketResponse, last: aiohttp.WSMessage) -> str:
-    """Return on one line what the server said when it closed the socket. `last` is the message that ended it."""
-    match last.type:
-        case aiohttp.WSMsgType.CLOSE:
-            return detail_of(f"close code {last.data}" + (f": {last.extra}" if last.extra else ""))
-        case aiohttp.WSMsgType.ERROR:
-            return detail_of(f"invalid message: {last.data}")
-        case _:
-            return f"closed without a reason (code {ws.close_code})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,17 +188,10 @@ class HeliosSession:
     def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
         """Prepare a session; `run` connects."""
         self._name = options.name
-        self._address = endpoint.address
-        self._credentials = endpoint.credentials
-        self._refused, self._cluster = options.refused, options.cluster
+        self._endpoint = endpoint
+        self._options = options
         self._on_observation = options.on_observation
-        self._on_relayed = options.on_relayed
         self._now_ns = options.now_ns
-        self._relay_protocols = options.relay_protocols
-        offered = (_PLAIN_PROTOCOL, *options.relay_protocols) if options.relay_protocols else ()
-        self._create_client = partial(
-            GatewayClient, endpoint, node=options.node, protocols=offered, on_bytes=self._on_bytes
-        )
         self._connection = Connection(
             rng=options.rng,
             topics=options.topics,
@@ -234,7 +219,8 @@ class HeliosSession:
         After a failure that needs the user, it waits for `reconnect_now`. If it is cancelled, it first closes its
         socket, which takes a second at most.
         """
-        gateway = self._create_client()
+        offered = (_PLAIN_PROTOCOL, *self._options.relay_protocols) if self._options.relay_protocols else ()
+        gateway = GatewayClient(self._endpoint, node=self._options.node, protocols=offered, on_bytes=self._on_bytes)
         try:
             async with asyncio.TaskGroup() as group:
                 self._running = _Running(group, gateway)
@@ -385,12 +371,12 @@ class HeliosSession:
         try:
             match request:
                 case LogIn(path=path):
-                    token = await self._refused.log_in(
-                        self._credentials,
-                        self._address.name,
+                    token = await self._options.refused.log_in(
+                        self._endpoint.credentials,
+                        self._endpoint.address.name,
                         partial(gateway.log_in, path),
                         is_renewal=self._connection.has_worked,
-                        cluster=self._cluster,
+                        cluster=self._options.cluster,
                     )
                 case Refresh(refresh_token=refresh_token):
                     token = await gateway.refresh(refresh_token)
@@ -439,7 +425,7 @@ class HeliosSession:
             self._add_input(SocketClosed(epoch, error.failure))
             return
         self._opening = None
-        self._socket = socket = LiveSocket(epoch, ws, self._now_ns(), ws.protocol in self._relay_protocols)
+        self._socket = socket = LiveSocket(epoch, ws, self._now_ns(), ws.protocol in self._options.relay_protocols)
         self._add_input(SocketOpened(epoch))
         reason = await self._read_socket(socket, gateway)
         while await self._switch_to_successor(socket):
@@ -516,7 +502,7 @@ class HeliosSession:
 
     def _pass_on(self, socket: LiveSocket, text: str, at_ns: int) -> None:
         if socket.is_relay:
-            self._on_relayed(text)
+            self._options.on_relayed(text)
         else:
             self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
         socket.last_text = text

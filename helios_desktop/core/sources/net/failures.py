@@ -236,9 +236,10 @@ TOO_MANY_REQUESTS: Final = 429
 
 TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
 """A new login may fix these."""
-_MAY_BE_PROXY: Final = frozenset(
+MAY_BE_PROXY: Final = frozenset(
     {Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
 )
+"""The failures to open a WebSocket that a proxy which blocks it can cause."""
 _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.RAFT_NOT_ENABLED})
 
 
@@ -352,11 +353,6 @@ def status_text(status: int) -> str:
         return f"{status} {HTTPStatus(status).phrase}"
     except ValueError:
         return str(status)
-
-
-def may_be_proxy(cause: Cause) -> bool:
-    """Return whether a proxy that blocks WebSockets can cause this failure to open one."""
-    return cause in _MAY_BE_PROXY
 
 
 def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_failure: Failure | None) -> Failure:

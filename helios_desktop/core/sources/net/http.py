@@ -1,9 +1,9 @@
-"""The HTTP client of all sources, and so the one place where a password or token leaves this program over HTTP."""
+"""The HTTP client for gateways, and so the one place where a password or token leaves this program over HTTP."""
 
 import asyncio
 import socket
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from email.utils import mktime_tz, parsedate_tz
@@ -38,49 +38,40 @@ class HttpClient:
 
     A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a server.
     Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
+    Cookies are sent back, so that a load balancer keeps the client on one node. They stay in memory.
 
     Args:
         endpoint: The server and its TLS settings. The credentials are not added to requests automatically.
-        reuses_connections: Keep connections open between requests.
-        keeps_cookies: Send cookies back, so that a load balancer keeps the client on one node. They stay in memory.
-        middlewares: The aiohttp middlewares for every request.
-        traces: The aiohttp trace hooks for every request.
+        middleware: The aiohttp middleware for every request.
+        trace: The aiohttp trace hooks for every request.
 
     Attributes:
         redactor: Knows the credentials, the cookies and the password of the proxy. Add each token that is sent.
     """
 
     def __init__(
-        self,
-        endpoint: Endpoint,
-        *,
-        reuses_connections: bool,
-        keeps_cookies: bool = False,
-        middlewares: Sequence[aiohttp.ClientMiddlewareType] = (),
-        traces: Sequence[aiohttp.TraceConfig] = (),
+        self, endpoint: Endpoint, middleware: aiohttp.ClientMiddlewareType, trace: aiohttp.TraceConfig
     ) -> None:
         address = endpoint.address
         self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
         self._tls = endpoint.tls
         # `unsafe` allows the cookies of an IP address. This jar only ever meets one server.
-        self._cookies = (
-            aiohttp.CookieJar(unsafe=True, quote_cookie=False) if keeps_cookies else aiohttp.DummyCookieJar()
-        )
+        self._cookies = aiohttp.CookieJar(unsafe=True, quote_cookie=False)
         headers = {hdrs.USER_AGENT: f"{PROGRAM}/{program_version()}"}
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
 
         def open_session(**limits: Any) -> aiohttp.ClientSession:
             return aiohttp.ClientSession(
-                # A name may resolve to another address next time.
-                connector=aiohttp.TCPConnector(force_close=not reuses_connections, use_dns_cache=False, **limits),
+                # An idle connection may be dead, and a name may resolve to another address next time.
+                connector=aiohttp.TCPConnector(force_close=True, use_dns_cache=False, **limits),
                 cookie_jar=self._cookies,
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
                 headers=headers,
                 trust_env=False,  # it would also read passwords from ~/.netrc; `proxy_of` reads the proxy
-                middlewares=middlewares,
-                trace_configs=list(traces),
+                middlewares=(middleware,),
+                trace_configs=[trace],
             )
 
         self._anywhere = open_session()
