@@ -24,6 +24,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.system.lookups import isolate_lookups
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.process import start_exit_deadline
+from helios_desktop.core.system.timeouts import wait_at_most
 
 _GC_BUSY_MS: Final = 200
 """Interval of the garbage collection after a check that found work."""
@@ -107,9 +108,7 @@ class _PaintWatcher(QObject):
 async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
     """Wait until `widget` is next painted, for at most `within_s` seconds. A timeout raises no error."""
     watcher = _PaintWatcher(widget)
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(within_s):
-            await watcher.painted.wait()
+    await wait_at_most(within_s, watcher.painted.wait())
     widget.removeEventFilter(watcher)
     watcher.deleteLater()
 

@@ -1,7 +1,6 @@
 """The gateway: its HTTP application, its ports, and the tasks that run it."""
 
 import asyncio
-import contextlib
 import logging
 import secrets
 import ssl
@@ -20,6 +19,7 @@ from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.system.tasks import Tasks, uninterrupted
+from helios_desktop.core.system.timeouts import wait_at_most
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
 from helios_gateway.admission import http_protocol
@@ -283,9 +283,7 @@ class Gateway:
         self.health.is_draining = True
         for hub in self._hubs.values():
             hub.start_drain(within_s)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(within_s):
-                await self.client_limits.socket_quota.wait_until_empty()
+        await wait_at_most(within_s, self.client_limits.socket_quota.wait_until_empty())
 
     async def _open_ports(self) -> None:
         if self._options.node is not None:

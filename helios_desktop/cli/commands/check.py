@@ -1,7 +1,6 @@
 """`helios-desktop check`: tests the connection to a cluster step by step."""
 
 import asyncio
-import contextlib
 import random
 import sys
 from collections.abc import Callable
@@ -34,6 +33,7 @@ from helios_desktop.core.sources.check_results import (
 )
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable
+from helios_desktop.core.system.timeouts import wait_at_most
 
 CLOSE_TIMEOUT_S: Final = 4.0
 """How long to wait until an interrupted check has closed its connection."""
@@ -143,9 +143,7 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool) -> E
 
     monitor.listen(on_observation)
     async with in_background(monitor.run(), "monitor"):
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(STATUS_WITHIN_S):
-                await is_complete.wait()
+        await wait_at_most(STATUS_WITHIN_S, is_complete.wait())
         result = await monitor.compare_data()
     if as_json:
         compared = result.compared

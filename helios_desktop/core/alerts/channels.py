@@ -10,7 +10,7 @@ import re
 import shutil
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from enum import StrEnum
 from http import HTTPStatus
 from pathlib import Path
@@ -32,7 +32,7 @@ from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallErro
 from helios_desktop.core.system.portable import split_command, system_reason
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name
-from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.core.system.timeouts import patient_timeout, wait_at_most
 
 COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000
@@ -365,9 +365,7 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
                 stdin.close()
             async with asyncio.timeout(COMMAND_TIMEOUT_S):
                 await process.has_exited.wait()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_LAST_OUTPUT_S):
-                    await process.is_output_closed.wait()
+            await wait_at_most(_LAST_OUTPUT_S, process.is_output_closed.wait())
     except TimeoutError:
         summary = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
         raise DeliveryError(summary, "Run it in a terminal to see what it is waiting for.") from None

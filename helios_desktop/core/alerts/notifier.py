@@ -10,7 +10,6 @@ import random
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection
-from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -40,6 +39,7 @@ from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.tasks import keep_running
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
 """For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""
@@ -238,9 +238,7 @@ class Notifier:
         while True:
             if self._due(channel) and not self._save_problem:
                 # Otherwise a kill could leave an alert at the receiver that no later run knows of.
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(_SAVE_WAIT_S):
-                        await self._is_saved.wait()
+                await wait_at_most(_SAVE_WAIT_S, self._is_saved.wait())
             due = self._due(channel)
             if not due:
                 self._wake[channel].clear()

@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -20,6 +20,7 @@ from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.timeouts import wait_at_most
 
 MEMBERS_WITHIN_S: Final = 10.0
 """Members are found after the second status, and over SSH each of them needs a login."""
@@ -144,9 +145,7 @@ class ClusterCheck:
 
         monitor.listen(on_observation)
         async with in_background(monitor.run(), "check: monitor"):
-            with suppress(TimeoutError):
-                async with asyncio.timeout(MEMBERS_WITHIN_S):
-                    await is_complete.wait()
+            await wait_at_most(MEMBERS_WITHIN_S, is_complete.wait())
             self.state = monitor.state
 
 

@@ -45,13 +45,11 @@ class AtomicFile:
 
     def __init__(self, path: Path) -> None:
         self._path = _resolve_target(path)
-        self._temporary: Path | None = None
+        self._temporary = temporary_sibling(self._path, ".part")
         self.file: IO[bytes]
 
     def __enter__(self) -> Self:
-        temporary = temporary_sibling(self._path, ".part")
-        self.file = open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
-        self._temporary = temporary
+        self.file = open(self._temporary, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
         return self
 
     def write(self, text: str) -> None:
@@ -67,17 +65,13 @@ class AtomicFile:
 
     def commit(self) -> None:
         """Replace the target. Call `sync` first."""
-        if self._temporary is None:
-            return
         self._temporary.replace(self._path)
-        self._temporary = None
 
     def __exit__(self, *_exception: object) -> None:
         # On a full disk, closing flushes the buffer and fails again. The first error is already being raised.
         with contextlib.suppress(OSError):
             self.file.close()
-        if self._temporary is not None:
-            self._temporary.unlink(missing_ok=True)
+        self._temporary.unlink(missing_ok=True)
 
 
 def write_atomically(path: Path, content: bytes) -> None:

@@ -8,7 +8,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any, Final, TextIO
 
@@ -129,13 +129,8 @@ def unescaped(stream: TextIO) -> TextIO:
 @contextmanager
 def escaped_output() -> Iterator[None]:
     """Within the `with` block, escape control characters written to `sys.stdout` and `sys.stderr` (see `escaped`)."""
-    before = sys.stdout, sys.stderr
-    wrapped: Any = [EscapingStream(stream) for stream in before]
-    sys.stdout, sys.stderr = wrapped
-    try:
+    with redirect_stdout(EscapingStream(sys.stdout)), redirect_stderr(EscapingStream(sys.stderr)):
         yield
-    finally:
-        sys.stdout, sys.stderr = before
 
 
 def printable(text: str) -> str:

@@ -1,8 +1,8 @@
-"""A timeout that does not blame a server for the time in which this process was late."""
+"""Timeouts: one that is no error, and one that does not blame a server if this process was late."""
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 _STEP_S: Final = 0.25
@@ -11,6 +11,13 @@ _LATE_S: Final = 0.1
 _LATE_SHARE: Final = 0.1
 """Late time counts a little, so that a process that is always late still notices a dead connection."""
 _MAX_LATE_STEP_S: Final = 1.0
+
+
+async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> None:
+    """Await `waiting`, but cancel it and return normally after `timeout_s`; None means no limit."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await waiting
 
 
 @asynccontextmanager

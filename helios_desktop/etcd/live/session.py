@@ -30,7 +30,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.core.system.tasks import run_until_first_end
-from helios_desktop.core.system.timeouts import patient_timeout
+from helios_desktop.core.system.timeouts import patient_timeout, wait_at_most
 from helios_desktop.etcd.live.certificate_watch import CertificateWatch
 from helios_desktop.etcd.live.etcdctl import with_user
 from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
@@ -249,9 +249,7 @@ class EtcdSession:
 
     async def _wait_for_next_status(self) -> None:
         self._wake_up.clear()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS)):
-                await self._wake_up.wait()
+        await wait_at_most(0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS), self._wake_up.wait())
 
     async def _poll_status(self, link: _Link) -> None:
         had_status, self._has_status = self._has_status, False

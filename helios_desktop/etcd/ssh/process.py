@@ -1,7 +1,6 @@
 """Starts the programs that a login needs, and keeps what they write to standard error."""
 
 import asyncio
-import contextlib
 import os
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
@@ -10,6 +9,7 @@ from typing import Final, cast
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.system.process import end_process_group
+from helios_desktop.core.system.timeouts import wait_at_most
 
 _MAX_ERROR_BYTES: Final = 16_384
 _GRACE_S: Final = 1.0
@@ -96,9 +96,7 @@ class Process(asyncio.SubprocessProtocol):
         """
         try:
             # Its children can keep the pipes open.
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(within_s):
-                    await self._drained.wait()
+            await wait_at_most(within_s, self._drained.wait())
         finally:
             self.terminate(kills=True)
             try:

@@ -60,6 +60,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import shielded
+from helios_desktop.core.system.timeouts import wait_at_most
 
 _log = logging.getLogger(__name__)
 
@@ -310,9 +311,7 @@ class HeliosSession:
         self._changed.clear()
         deadline_ns = self._connection.deadline_ns
         timeout_s = None if deadline_ns is None else min(MAX_SLEEP_S, max(0.0, (deadline_ns - self._now_ns()) / NS))
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(timeout_s):
-                await self._changed.wait()
+        await wait_at_most(timeout_s, self._changed.wait())
 
     def _add_input(self, event: Input) -> None:
         self._inputs.append(event)
@@ -482,9 +481,7 @@ class HeliosSession:
         """Continue on the renewed socket, unseen by the connection. Return False if none is ready."""
         if socket.renewal is not None:
             # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(MIN_SOCKET_AGE_S):
-                    await socket.is_ready.wait()
+            await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
         renewal, successor, handover, running = socket.renewal, socket.successor, socket.handover, self._running
         if renewal is None or handover is None or running is None:
             return False

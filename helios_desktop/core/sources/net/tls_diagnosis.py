@@ -15,6 +15,7 @@ from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, NO_TL
 from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
+from helios_desktop.core.system.timeouts import wait_at_most
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
@@ -97,9 +98,7 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
             raise
         return _failure(address, *_client_problem(tls))
     try:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(REJECTION_WITHIN_S + 2 * (time.monotonic() - since_s)):
-                await receiver.wait_for()
+        await wait_at_most(REJECTION_WITHIN_S + 2 * (time.monotonic() - since_s), receiver.wait_for())
     finally:
         transport.abort()
     return rejection(receiver.error, address, tls)
